@@ -158,6 +158,8 @@ enum Scenario {
     Reaction,
     /// Only if named: run every query of the dashboards and rules, and cause faults until alerts fire; 15 minutes.
     Boards,
+    /// Only if named: a new tally catches up with a million ballots in MongoDB, while votes arrive; 2 minutes.
+    CatchUp,
     /// Only if named: replace every service and drain a node while 40 users work; 8 minutes.
     Drill,
 }
@@ -178,6 +180,7 @@ impl Scenario {
                 | Self::Autoscaler
                 | Self::Reaction
                 | Self::Boards
+                | Self::CatchUp
                 | Self::Drill
         )
     }
@@ -229,6 +232,7 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::Votes => votes::measure(cli.nodes, cli.seconds).await,
         Scenario::VotesBulk => bulk::measure(cli.seconds).await,
         Scenario::Tally => tallied::measure(cli.seconds).await,
+        Scenario::CatchUp => tallied::catch_up::measure().await,
         Scenario::Counted => counted::measure(cli.seconds, cli.rounds.get()).await,
         Scenario::Visible => visible::measure(cli.seconds).await,
         Scenario::SystemPage => system_page::measure(cli.seconds).await,

@@ -1,5 +1,6 @@
 //! Measures how fast queued ballots are logged and counted.
 
+pub mod catch_up;
 mod embedded;
 mod mongo;
 mod redis;

@@ -3,7 +3,7 @@ name: olympics
 title: Faculty olympics
 kind: scores
 fields:
-  student:    {type: string, max_length: 80}
+  student:    {type: string, max_length: 80, title: Name}   # clients may also call a field by its title
   age:        {type: integer, min: 16, max: 99}
   # `renamed` gives a value further names. Letter case and missing accents do not matter.
   faculty:

@@ -16,7 +16,7 @@ use uuid::Uuid;
 use crate::{
     contest::{Cores, Servers, ballots, batches, memory},
     report::Row,
-    up::start_service,
+    up::{RunningService, start_service},
 };
 
 /// Approximate number of ballots that MongoDB takes per second on two cores. Sets the length of the queue.
@@ -38,26 +38,14 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     let mongo = Mongo::start().await.context("no MongoDB")?;
     let plain = measure_inserts(&mongo.url("plain"), RATE * seconds as usize, false).await?;
     let before = measure_inserts(&mongo.url("before"), RATE * seconds as usize, true).await?;
-    let total = fill_queue(&servers, seconds).await?;
+    let total = fill_queue(&servers, RATE * seconds as usize).await?;
     let mut variables = servers.variables();
     variables.push(("MAREA_MONGO", mongo.url("marea")));
     let tally = start_service("tally", &variables, servers.folder.path()).await?;
     let pid = tally.process.pid().context("tally ended")?;
     let first = read_counted(&tally.url).await?;
-    let began = Instant::now();
     let idle = Cores::now(pid);
-    let mut counted = first;
-    let mut last_progress = Instant::now();
-    while counted < total {
-        tokio::time::sleep(CHECK_INTERVAL).await;
-        let now = read_counted(&tally.url).await?;
-        if now > counted {
-            (counted, last_progress) = (now, Instant::now());
-        }
-        let is_stalled = last_progress.elapsed() >= STALL_TIMEOUT;
-        ensure!(!is_stalled, "only {counted} of {total} ballots were counted: {}", tally.process.tail());
-    }
-    let rate = (total - first) as f64 / began.elapsed().as_secs_f64();
+    let rate = measure_counting(&tally, first, total).await?;
     let cores = Cores::now(pid).per_thousand(idle, total - first);
     let after = measure_inserts(&mongo.url("after"), RATE * seconds as usize, true).await?;
     let mean = before.midpoint(after);
@@ -75,8 +63,25 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     Ok(vec![row, memory("tally under that load".into(), pid)?])
 }
 
+/// Waits until tally has counted `total` ballots, and returns the rate of those after the `first`.
+pub async fn measure_counting(tally: &RunningService, first: u64, total: u64) -> Result<f64> {
+    let began = Instant::now();
+    let mut counted = first;
+    let mut last_progress = Instant::now();
+    while counted < total {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let now = read_counted(&tally.url).await?;
+        if now > counted {
+            (counted, last_progress) = (now, Instant::now());
+        }
+        let is_stalled = last_progress.elapsed() >= STALL_TIMEOUT;
+        ensure!(!is_stalled, "only {counted} of {total} ballots were counted: {}", tally.process.tail());
+    }
+    Ok((total - first) as f64 / began.elapsed().as_secs_f64())
+}
+
 /// Fills the queue, and returns the number of ballots.
-async fn fill_queue(servers: &Servers, seconds: u32) -> Result<u64> {
+pub async fn fill_queue(servers: &Servers, wanted: usize) -> Result<u64> {
     let definition = contests::samples::bands();
     let records = bootstrap::open_records(&bootstrap::Platform {
         blobs: format!("file://{}", servers.folder.path().join("records").display()),
@@ -84,13 +89,13 @@ async fn fill_queue(servers: &Servers, seconds: u32) -> Result<u64> {
     })?;
     contest_records::ContestRecords::new(records.blobs()).put_definition(&definition).await?;
     let bus = RabbitMqBus::connect(rabbitmq::Config::new(servers.rabbit.url(0))).await?;
-    let count = RATE * seconds as usize / batches::BALLOTS;
+    let count = wanted / batches::BALLOTS;
     let bodies = batches::create_batches(&definition, &ballots(BALLOTS), count)?;
     batches::publish_batches(&bus, &definition, &bodies).await?;
     Ok((count * batches::BALLOTS) as u64)
 }
 
-async fn read_counted(url: &str) -> Result<u64> {
+pub async fn read_counted(url: &str) -> Result<u64> {
     let answer = http().get(format!("{url}/contests/bands/standings?tally=bands&top=1")).send().await?;
     let standings: serde_json::Value = answer.error_for_status()?.json().await?;
     standings["totals"]["counted"].as_u64().context("no totals")

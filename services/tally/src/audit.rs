@@ -402,6 +402,11 @@ impl Auditor {
         *self.contest_audits(contest).final_ledger.lock() = Some(FinalLedger { close, batches });
     }
 
+    /// Takes back that the contest is final, because a ranking is still counting.
+    pub(crate) fn forget_final(&self, contest: &str) {
+        *self.contest_audits(contest).final_ledger.lock() = None;
+    }
+
     /// Returns a contest's last audit, however old.
     pub(crate) fn find_latest_audit(&self, contest: &str) -> Option<Arc<TimedAudit>> {
         self.contest_audits(contest).latest.borrow().clone()

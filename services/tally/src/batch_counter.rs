@@ -58,21 +58,18 @@ pub enum CountError {
 /// A server did not answer, so all batches of the round are tried again.
 #[derive(Debug, thiserror::Error)]
 pub enum RoundError {
-    /// The log or the ledger.
+    /// The log.
     #[error(transparent)]
     Ballots(#[from] ballots::Error),
-    /// The counters.
-    #[error(transparent)]
-    Counters(#[from] task_states::Error),
     /// The records, which have the definitions of contests.
     #[error(transparent)]
     Records(#[from] blobs::Error),
     /// The broker.
     #[error(transparent)]
     Broker(#[from] PublishError),
-    /// A store that has data of a deleted contest.
+    /// The ledger or the counters.
     #[error(transparent)]
-    Erasure(#[from] StoreError),
+    Stores(#[from] StoreError),
 }
 
 /// Ledger entry of a batch whose ballots were logged, or the reason why there is none.
@@ -130,6 +127,26 @@ impl BatchCounter {
         record_finished(finished_counted, finished.saturating_sub(finished_counted));
         self.erase_deleted(delivered).await?;
         Ok(results)
+    }
+
+    /// Writes supplements to the ledger and the counters. Returns the number of those that were new.
+    pub(crate) async fn count_supplements(&self, entries: &[LedgerEntry]) -> Result<u64, StoreError> {
+        let Some(first) = entries.first() else { return Ok(0) };
+        let until = counting_deadline(self.settle_time);
+        let stored = self.write_entries(entries).await?;
+        let new = stored.iter().filter(|stored| stored.is_new).count();
+        let results = self.update_counters(stored, until).await?;
+
+        if self.definitions.catalog.is_deleted(&first.contest) {
+            let generation = self.ledger_contests.find_contest(&first.contest).await?.generation;
+            let slots = Vec::from_iter(entries.iter().map(|entry| entry.slot).collect::<BTreeSet<_>>());
+            self.eraser.erase_if_deleted(&LedgerContest { name: first.contest.clone(), generation, slots }).await?;
+            return Err(StoreError::Interrupted(CountError::Deleted.to_string()));
+        }
+        match results.into_iter().find_map(Result::err) {
+            Some(error) => Err(StoreError::Interrupted(error.to_string())),
+            None => Ok(new as u64),
+        }
     }
 
     /// Removes what these batches, or earlier attempts with them, have written for contests that are deleted by now.
@@ -229,7 +246,7 @@ impl BatchCounter {
     }
 
     /// Stores entries in the ledger. Returns existing ones as they were first stored.
-    pub async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, RoundError> {
+    pub async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, StoreError> {
         if entries.is_empty() {
             return Ok(vec![]);
         }
@@ -239,7 +256,9 @@ impl BatchCounter {
         let used_slots = entries.iter().map(|entry| (entry.contest.as_str(), entry.slot));
         self.ledger_contests.discard_if_slot_missing(used_slots);
         for new in stored.iter().filter(|stored| stored.is_new) {
-            record_verdicts(&new.entry);
+            if !new.entry.is_supplement() {
+                record_verdicts(&new.entry);
+            }
             self.definitions.catalog.note_use(&new.entry.contest);
         }
         Ok(stored)
@@ -251,7 +270,7 @@ impl BatchCounter {
         &self,
         stored: Vec<StoredEntry>,
         until: Timestamp,
-    ) -> Result<Vec<Result<(), CountError>>, RoundError> {
+    ) -> Result<Vec<Result<(), CountError>>, StoreError> {
         let mut results = vec![Ok(()); stored.len()];
         let mut by_generation = BTreeMap::<u32, PendingEntries>::new();
         for (position, stored) in stored.into_iter().enumerate() {
@@ -317,6 +336,9 @@ fn record_verdicts(entry: &LedgerEntry) {
 
 /// Records the time from when ingest built a batch until it is counted. Recorded again if the counters lost the batch.
 pub fn record_lag(entry: &LedgerEntry) {
+    if entry.is_supplement() {
+        return;
+    }
     let lag = Timestamp::now().duration_since(entry.time);
     let lag = Duration::try_from(lag).unwrap_or_default();
     metrics::histogram!("tally_lag_seconds", "contest" => strip_round(&entry.contest).to_owned()).record(lag);

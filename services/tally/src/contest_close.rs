@@ -40,8 +40,8 @@ impl ContestClose {
         now: Timestamp,
     ) -> Option<Self> {
         let closed = gate.closed_since(&definition.open, now)?;
-        let ContestChanges { redefined, commanded } =
-            definitions.read_changes(&definition.name, gate.edition).await.ok()?;
+        let ContestChanges { redefined, commanded, .. } =
+            *definitions.read_changes(&definition.name, gate.edition).await.ok()?;
         // `closed` may be the time given in a command. If the store was slow, the command was stored only later, at
         // `commanded`, and no other process could know of it before.
         let at = commanded.map_or(closed, |commanded| closed.max(commanded));

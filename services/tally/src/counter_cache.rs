@@ -8,7 +8,8 @@ use std::{
 };
 
 use contests::{
-    Definition,
+    ContestRevision, Definition,
+    catch_up::Coverage,
     standings::{Counts, Rankings},
 };
 use futures::future::try_join_all;
@@ -20,7 +21,8 @@ use crate::{
     ledger_contests::{LedgerContestCache, counter_slot, read_batch_count},
 };
 
-const MAX_COUNTER_AGE: Duration = Duration::from_millis(25);
+/// Time after which the counters are checked again.
+pub(crate) const MAX_COUNTER_AGE: Duration = Duration::from_millis(25);
 
 /// Cached counters of all contests.
 pub struct CounterCache {
@@ -43,6 +45,13 @@ struct ContestCounters {
 /// Rankings that all requests share until the counters or the definition change.
 pub(crate) type SharedRankings = Rankings<Arc<Definition>, Arc<Counts>>;
 
+/// Coverage of some counts, and what it depends on.
+pub(crate) struct KnownCoverage {
+    pub(crate) revision: ContestRevision,
+    pub(crate) is_closed: bool,
+    pub(crate) coverage: Arc<Coverage>,
+}
+
 /// Sum of a contest's counters, without struck ballots.
 #[derive(Clone, Default)]
 pub(crate) struct CountsSum {
@@ -50,6 +59,8 @@ pub(crate) struct CountsSum {
     /// Time taken to read and add up the last change.
     pub(crate) took: Duration,
     rankings: Arc<Mutex<Option<Arc<SharedRankings>>>>,
+    /// What they lack, for the last definition that it was asked for.
+    pub(crate) coverage: Arc<Mutex<Option<KnownCoverage>>>,
 }
 
 impl CountsSum {
@@ -109,7 +120,7 @@ impl CounterCache {
             }
             let search = counters.search.catch_up(&*self.stores.ballots, contest, &sum).await?;
             sum.deduct_struck(Some(search));
-            counters.sum = CountsSum { counts: Arc::new(sum), took: began.elapsed(), rankings: Arc::default() };
+            counters.sum = CountsSum { counts: Arc::new(sum), took: began.elapsed(), ..CountsSum::default() };
             counters.changed = None;
         }
         counters.checked = Some(Instant::now());

@@ -14,8 +14,10 @@ use bootstrap::{
 use contest_records::{Catalog, ContestChanges, ContestRecords, RecordsVersion};
 use contests::{
     ContestRevision, Definition, Edition, Gate, Round,
+    catch_up::Coverage,
     edition::parse_stored_name,
     round::{parse_log_name, strip_round},
+    standings::Counts,
 };
 use futures::future::OptionFuture;
 use parking_lot::Mutex;
@@ -104,7 +106,7 @@ pub struct DefinitionCache {
     current: Mutex<HashMap<String, Cached<CurrentContest>>>,
     /// Locked while a contest is read.
     reads: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
-    changes: Mutex<HashMap<String, Cached<ContestChanges>>>,
+    changes: Mutex<HashMap<String, Cached<Arc<ContestChanges>>>>,
     /// Stored names of contests that existed when the catalog was read.
     with_known_owner: Mutex<HashSet<String>>,
 }
@@ -153,7 +155,7 @@ impl DefinitionCache {
             return Ok(Some(kept.clone()));
         }
         self.check_readable(&key)?;
-        let read = self.records.in_edition(edition).read_definition(contest, revision).await;
+        let read = self.records.in_edition(edition).read_for_counting(contest, revision).await;
         if let Err(blobs::Error::Corrupt { key: record, reason }) = &read {
             self.note_unreadable(key.clone(), record, reason);
         }
@@ -171,11 +173,32 @@ impl DefinitionCache {
     /// Returns all revisions of the contest with this stored name.
     pub(crate) async fn read_revisions(&self, stored_name: &str) -> Result<Vec<Arc<Definition>>, blobs::Error> {
         let Some((contest, edition)) = parse_stored_name(stored_name) else { return Ok(vec![]) };
-        let mut revisions = Vec::new();
-        for revision in self.records.in_edition(edition).list_revisions(contest).await? {
-            revisions.extend(self.read_definition(stored_name, revision).await?);
+        self.read_definitions(stored_name, self.records.in_edition(edition).list_revisions(contest).await?).await
+    }
+
+    /// Returns those of these revisions that ingest has stored. `contest` is a log name.
+    pub(crate) async fn read_definitions(
+        &self,
+        contest: &str,
+        revisions: Vec<ContestRevision>,
+    ) -> Result<Vec<Arc<Definition>>, blobs::Error> {
+        let mut definitions = Vec::new();
+        for revision in revisions {
+            definitions.extend(self.read_definition(contest, revision).await?);
         }
-        Ok(revisions)
+        Ok(definitions)
+    }
+
+    /// Compares the counts of a round with the revisions under which its ballots were cast.
+    pub(crate) async fn assess_coverage(
+        &self,
+        contest: &CurrentContest,
+        counts: &Counts,
+    ) -> Result<Coverage, blobs::Error> {
+        let mut earlier: Vec<ContestRevision> = counts.count_by_revision().into_keys().collect();
+        earlier.retain(|revision| *revision != contest.definition.revision());
+        let earlier = self.read_definitions(&contest.log_name(), earlier).await?;
+        Ok(Coverage::assess(&contest.definition, &Vec::from_iter(earlier.iter().map(Arc::as_ref)), counts))
     }
 
     /// Returns a catalog that has the owners of these existing contests. An owner is stored before its contest, so only
@@ -191,10 +214,14 @@ impl DefinitionCache {
     }
 
     /// Returns when the contest was last changed, at most 1 s out of date.
-    pub(crate) async fn read_changes(&self, contest: &str, edition: Edition) -> Result<ContestChanges, blobs::Error> {
+    pub(crate) async fn read_changes(
+        &self,
+        contest: &str,
+        edition: Edition,
+    ) -> Result<Arc<ContestChanges>, blobs::Error> {
         let stored_name = edition.qualify(contest);
         if let Some(changes) = self.changes.lock().get(&stored_name).and_then(Cached::recent_value) {
-            return Ok(*changes);
+            return Ok(changes.clone());
         }
 
         let version = self.catalog.read_version(contest).await?;
@@ -202,12 +229,12 @@ impl DefinitionCache {
         if let Some(changes) =
             self.changes.lock().get(&stored_name).and_then(|cached| cached.unchanged_value(version, is_in_use))
         {
-            return Ok(*changes);
+            return Ok(changes.clone());
         }
 
         let read_at = Instant::now();
-        let changes = self.records.in_edition(edition).find_contest_changes(contest).await?;
-        self.changes.lock().insert(stored_name, Cached { read_at, version, value: changes });
+        let changes = Arc::new(self.records.in_edition(edition).find_contest_changes(contest).await?);
+        self.changes.lock().insert(stored_name, Cached { read_at, version, value: changes.clone() });
         Ok(changes)
     }
 
@@ -280,7 +307,10 @@ impl DefinitionCache {
         };
         let (gate, withdrawn) = tokio::try_join!(read_gate, records.read_withdrawal(contest))?;
         let current = CurrentContest { definition, gate: Gate { withdrawn, ..gate } };
-        self.current.lock().insert(contest.to_owned(), Cached { read_at, version, value: current.clone() });
+        let last = self.current.lock().insert(contest.to_owned(), Cached { read_at, version, value: current.clone() });
+        if last.is_some_and(|last| last.value.definition.revision() != revision) {
+            self.changes.lock().remove(&edition.qualify(contest));
+        }
         Ok(Some(current))
     }
 }

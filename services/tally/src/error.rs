@@ -9,9 +9,12 @@ pub enum StoreError {
     /// The counters do not answer.
     #[error(transparent)]
     Counters(#[from] task_states::Error),
-    /// The numbers of accepted ballots cannot be read.
+    /// Definitions or numbers of accepted ballots cannot be read.
     #[error("{0}")]
     Records(String),
+    /// Work in several steps has ended early.
+    #[error("{0}")]
+    Interrupted(String),
     /// The counters refused entries as too late, although their deadline had not passed here.
     #[error("nothing can be counted, because tally's clock is behind that of Redis; synchronize the clocks")]
     ClocksDiffer,

@@ -1,4 +1,4 @@
-//! Removes a voter's name from the log, the ledger, the counters and the audit log of a closed contest.
+//! Removes a person from the log, the ledger, the counters and the audit log of a closed contest.
 //!
 //! A record has the old and the new name until all of that is done, so any process can continue after a crash.
 
@@ -82,6 +82,7 @@ impl VoterForgetter {
                 let revisions: Vec<&Definition> = revisions.iter().map(Arc::as_ref).collect();
                 let names = list_names(&contest.definition, &pending.voter);
                 let voter = Forgetting::new(&revisions, names, &pending.pseudonym);
+                let named = Forgetting::of_hidden_text(&revisions, &pending.voter);
                 for round in contest.gate.round.list_up_to() {
                     let log_name = round.name_log(&pending.contest);
                     let logged = self.stores.ballots.forget_voter(&log_name, &voter).await?;
@@ -89,6 +90,9 @@ impl VoterForgetter {
                         self.context.contest_records().in_edition(edition).mark_forgetful(name, round).await?;
                     }
                     forgotten.logged += logged;
+                    if !named.searched_fields.is_empty() {
+                        forgotten.logged += self.stores.ballots.forget_voter(&log_name, &named).await?;
+                    }
                     if revisions.iter().any(|revision| revision.voters.corrections) {
                         self.rewrite_ledger(&log_name, &voter, &pending.pseudonym).await?;
                     }

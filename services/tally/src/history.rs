@@ -172,7 +172,10 @@ impl Histories {
         self.redefined.lock().remove(name);
         // A replay shows earlier samples with today's names.
         let can_replay = counts.totals.batches <= MAX_REPLAYED_ENTRIES;
-        let is_current = |last: &RecordedContest| last.revision == definition.revision() || !can_replay;
+        let is_current = |last: &RecordedContest| {
+            let is_same_past = last.counts.count_supplemented() == counts.count_supplemented();
+            (last.revision == definition.revision() && is_same_past) || !can_replay
+        };
         let contest = match contests.remove(name).filter(|last| last.board == board && is_current(last)) {
             Some(last) => last.add_sample(&definition, counts),
             None => self.start_history(name, board, &definition, counts).await?,

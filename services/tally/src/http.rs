@@ -65,9 +65,9 @@ fn store_unavailable(error: impl Into<StoreError>) -> HttpError {
         StoreError::Ballots(_) => HttpError::unavailable("the ballot log does not answer; try again"),
         StoreError::Counters(_) => HttpError::unavailable("the counters do not answer; try again"),
         StoreError::Records(_) => {
-            HttpError::unavailable("the numbers of accepted ballots cannot be read from object storage; try again")
+            HttpError::unavailable("the records of the contest cannot be read from object storage; try again")
         }
-        StoreError::ClocksDiffer => HttpError::unavailable(error.to_string()),
+        StoreError::Interrupted(_) | StoreError::ClocksDiffer => HttpError::unavailable(error.to_string()),
     }
 }
 

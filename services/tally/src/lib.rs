@@ -6,6 +6,7 @@
 //!
 //! `batch_handler` receives batches, and `batch_counter` counts them. `sweep` repeats ledger entries until the counters
 //! hold them permanently. `audit` sums up the ledger, and `completeness` proves that it has every accepted ballot.
+//! `catch_up` counts earlier ballots for tallies that were added later.
 //! `standings` combines the audits with `counter_cache`, and `history` records how standings change. `resting` ends all
 //! that for contests that are over, `erasure` removes deleted ones, and `forgetting` removes a voter.
 //!
@@ -19,6 +20,7 @@ mod batch_counter;
 mod batch_handler;
 mod best_values;
 mod catalog;
+mod catch_up;
 mod completeness;
 mod contest_close;
 mod counter_cache;
@@ -76,6 +78,7 @@ pub use stores::{check_settle_seconds, connect_ballot_log};
 use crate::{
     announcer::EndAnnouncer,
     audit::Auditor,
+    catch_up::CatchUp,
     completeness::{CompletenessProver, CountingProcesses, InFlightTracker, ReportPublisher},
     counter_cache::CounterCache,
     definitions::DefinitionCache,
@@ -177,12 +180,24 @@ impl TallyService {
         let prover = CompletenessProver::new(ballots, bus, &in_flight, &processes);
         let auditor = Arc::new(Auditor::new(ballots, context.contest_records(), &definitions, prover));
 
+        let batch_counter = BatchCounter {
+            stores: stores.clone(),
+            bus: bus.clone(),
+            definitions: definitions.clone(),
+            ledger_contests: ledger_contests.clone(),
+            key_limits: Arc::new(KeyLimits::new(ballots)),
+            counter_cache: counter_cache.clone(),
+            eraser: eraser.clone(),
+            settle_time,
+        };
+
         let histories = Arc::new(Histories::new(ballots, &definitions, &counter_cache, &processes));
         let standings = Arc::new(StandingsReader {
             definitions: definitions.clone(),
             counter_cache: counter_cache.clone(),
             auditor: auditor.clone(),
             announcer: EndAnnouncer::new(context, &definitions),
+            catch_up: Arc::new(CatchUp::new(&batch_counter, &context.stopping)),
         });
         let standings_cache = Arc::new(StandingsCache::new(&definitions, &standings, &histories));
 
@@ -194,16 +209,7 @@ impl TallyService {
                 in_flight: in_flight.clone(),
                 processes: processes.clone(),
             },
-            batch_counter: BatchCounter {
-                stores: stores.clone(),
-                bus: bus.clone(),
-                definitions: definitions.clone(),
-                ledger_contests: ledger_contests.clone(),
-                key_limits: Arc::new(KeyLimits::new(ballots)),
-                counter_cache: counter_cache.clone(),
-                eraser: eraser.clone(),
-                settle_time,
-            },
+            batch_counter,
             eraser: ContestEraser::new(context, &eraser),
             forgetter: Arc::new(VoterForgetter {
                 context: context.clone(),
@@ -213,7 +219,13 @@ impl TallyService {
                 lease: WorkLease::new(ballots, "forgetting"),
             }),
             sweeper: Sweeper::new(&eraser, &definitions, &rebuilder, &processes, settle_time),
-            verifier: ContestVerifier { stores: stores.clone(), ledger_contests, processes, auditor: auditor.clone() },
+            verifier: ContestVerifier {
+                stores: stores.clone(),
+                definitions: definitions.clone(),
+                ledger_contests,
+                processes,
+                auditor: auditor.clone(),
+            },
             regular_audits: RegularAudits {
                 ballots: ballots.clone(),
                 records: context.contest_records(),
@@ -318,10 +330,14 @@ impl TallyService {
         self.0.verifier.verify(contest, expires).await
     }
 
-    /// Rebuilds the counters from the whole ledger, or waits for a running rebuild in this process. Continues even if
-    /// all callers stop waiting.
+    /// Rebuilds the counters from the whole ledger, or waits for a running rebuild in this process. Then counts the
+    /// earlier ballots that tallies lack. Each step continues even if all callers stop waiting.
     pub async fn rebuild(&self, contest: &str) -> Result<RebuildResult, StoreError> {
-        self.0.rebuilder.rebuild(contest).await
+        let rebuilt = self.0.rebuilder.rebuild(contest).await?;
+        if let Some(contest) = self.0.definitions.read_round(contest).await? {
+            self.0.standings.catch_up.complete_round(&contest).await?;
+        }
+        Ok(rebuilt)
     }
 
     /// Sweeps all contests once. Applies only entries that are old enough to become durable. Applies new ones too after
@@ -343,6 +359,7 @@ async fn free_memory_regularly(parts: &ServiceParts) {
         parts.batch_counter.key_limits.retain_rounds(keep);
         parts.verdicts.retain_rounds(keep);
         parts.standings.announcer.retain_rounds(keep);
+        parts.standings.catch_up.retain_rounds(keep);
         parts.standings_cache.retain_rounds(keep);
     }
 }

@@ -106,6 +106,11 @@ impl RegularAudits {
                 Ok(audited) => {
                     is_conclusive &= audited.is_proven || audited.audit.in_flight.at_least == 0;
                     self.store_counts(name, &audited).await;
+                    if let Err(error) =
+                        self.standings.catch_up.check_if_changed(name, audited.audit.totals.batches).await
+                    {
+                        tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not check for late tallies");
+                    }
                     self.check_final(name, asked, listing.as_ref()).await;
                 }
                 // Continues after a contest that cannot be read.

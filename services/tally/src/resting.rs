@@ -72,7 +72,8 @@ impl RestKeeper {
         for log_name in contest.list_log_names() {
             // A round without an audit has no ballots.
             let is_settled = self.auditor.find_latest_audit(&log_name).is_none_or(|latest| latest.audit.settled);
-            if !is_settled || has_expiring_ballots(&*self.ballots, &log_name, definition.retention).await? {
+            let is_complete = is_settled && !self.standings.catch_up.is_running(&log_name);
+            if !is_complete || has_expiring_ballots(&*self.ballots, &log_name, definition.retention).await? {
                 return Ok(None);
             }
         }

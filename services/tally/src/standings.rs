@@ -7,6 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use contests::{
     Definition, Gate, Standings,
+    catch_up::Coverage,
     standings::{StandingsFilter, StandingsHistory, StandingsStatus},
 };
 use jiff::Timestamp;
@@ -16,9 +17,10 @@ use crate::{
     StoreError,
     announcer::EndAnnouncer,
     audit::{Auditor, TimedAudit},
+    catch_up::CatchUp,
     contest_close::ContestClose,
     counter_cache::{CounterCache, SharedRankings},
-    definitions::DefinitionCache,
+    definitions::{CurrentContest, DefinitionCache},
 };
 
 /// How far the standings may still change.
@@ -41,6 +43,8 @@ pub struct StandingsData {
     pub(crate) log_name: String,
     /// Rankings of the sum over all slots.
     rankings: Arc<SharedRankings>,
+    /// What the rankings lack.
+    coverage: Arc<Coverage>,
     /// State of the contest, whether it is settled, and the number of batches as `version`.
     pub status: StandingsStatus,
     /// True if the standings are final: settled long enough after the close.
@@ -58,8 +62,9 @@ impl StandingsData {
     }
 
     /// Returns a part of the standings.
-    pub(crate) fn rank(&self, filter: StandingsFilter<'_>) -> Standings {
-        let ranked = self.rankings.select(self.status, filter);
+    pub fn rank(&self, filter: StandingsFilter<'_>) -> Standings {
+        let mut ranked = self.rankings.select(self.status, filter);
+        self.coverage.annotate(&mut ranked);
         // `select` takes every closed and settled contest for final, but a late ballot may still arrive.
         Standings { r#final: ranked.r#final && self.is_final, ..ranked }
     }
@@ -67,6 +72,7 @@ impl StandingsData {
     /// Returns true if both lead to the same standings.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.rankings, &other.rankings)
+            && Arc::ptr_eq(&self.coverage, &other.coverage)
             && (self.status, self.is_final) == (other.status, other.is_final)
             && self.history.as_ref().map(Arc::as_ptr) == other.history.as_ref().map(Arc::as_ptr)
     }
@@ -78,6 +84,7 @@ pub struct StandingsReader {
     pub(crate) counter_cache: Arc<CounterCache>,
     pub(crate) auditor: Arc<Auditor>,
     pub(crate) announcer: EndAnnouncer,
+    pub(crate) catch_up: Arc<CatchUp>,
 }
 
 impl StandingsReader {
@@ -89,7 +96,10 @@ impl StandingsReader {
     ) -> Result<StandingsData, StoreError> {
         let log_name = gate.name_log(&definition.name);
         let sum = self.counter_cache.read_counts(&log_name).await?;
+        let contest = CurrentContest { definition: definition.clone(), gate: gate.clone() };
+        let coverage = self.catch_up.check_counts(&contest, &sum).await?;
         let batches = sum.counts.totals.batches;
+
         let now = Timestamp::now();
         let close = ContestClose::find(&self.definitions, &definition, gate, now).await;
         if let Some(close) = close {
@@ -97,7 +107,13 @@ impl StandingsReader {
         }
         let is_closing = close.is_some() && !self.is_known_final(&log_name, batches, close);
         let audited = self.auditor.read_last_audit(&log_name, batches, is_closing).await;
-        let finality = self.find_finality(&log_name, batches, close, audited.as_deref(), now);
+        let finality = if coverage.is_complete() {
+            self.find_finality(&log_name, batches, close, audited.as_deref(), now)
+        } else {
+            self.auditor.forget_final(&log_name);
+            Finality::Provisional
+        };
+
         let audit = self.auditor.find_latest_audit(&log_name);
         let settled = finality != Finality::Provisional;
         let is_final = finality == Finality::Final;
@@ -114,7 +130,7 @@ impl StandingsReader {
             revealed_from: gate.revealed_from,
         };
         let rankings = sum.rank(&definition);
-        Ok(StandingsData { definition, log_name, rankings, status, is_final, took: sum.took, history: None })
+        Ok(StandingsData { definition, log_name, rankings, coverage, status, is_final, took: sum.took, history: None })
     }
 
     fn is_known_final(&self, contest: &str, batches: u64, close: Option<ContestClose>) -> bool {

@@ -1,9 +1,14 @@
 //! Compares ledger, log, counters and the numbers of accepted ballots.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use contests::{
     api::{CounterDifference, VerifyResult},
+    catch_up::RevisionSurvey,
     standings::{Counts, Totals},
 };
 use futures::TryStreamExt;
@@ -12,6 +17,7 @@ use crate::{
     StoreError, Stores,
     audit::Auditor,
     completeness::CountingProcesses,
+    definitions::DefinitionCache,
     ledger_contests::{LedgerContestCache, counter_slot},
 };
 
@@ -33,9 +39,18 @@ struct Comparison {
     log_agrees: bool,
 }
 
+#[derive(Default)]
+struct TallyGaps {
+    /// Numbers of ballots by tally.
+    gaps: BTreeMap<String, u64>,
+    /// True if they are being counted without a rebuild.
+    are_closing: bool,
+}
+
 /// Compares ledger, log and counters.
 pub struct ContestVerifier {
     pub(crate) stores: Stores,
+    pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) ledger_contests: Arc<LedgerContestCache>,
     pub(crate) processes: Arc<CountingProcesses>,
     pub(crate) auditor: Arc<Auditor>,
@@ -49,13 +64,46 @@ impl ContestVerifier {
         let audit = &audited.audit;
         let has_loss = audit.count_unaccepted_loss() > 0;
         let may_have_loss = !audited.is_proven && audit.in_flight.at_least > 0;
+        let TallyGaps { gaps, are_closing } = self.find_gaps(contest).await?;
+
         Ok(VerifyResult {
-            agrees: found.agrees && !has_loss && !may_have_loss,
-            moving: !has_loss && (found.moving || (found.agrees && may_have_loss)),
+            agrees: found.agrees && !has_loss && !may_have_loss && gaps.is_empty(),
+            moving: !has_loss && (found.moving || (found.agrees && (may_have_loss || are_closing))),
+            gaps,
             lost: audit.lost,
             loss_accepted: audit.loss_accepted,
             ..found
         })
+    }
+
+    /// Finds the earlier ballots that tallies lack, apart from those that the standings report as left out.
+    async fn find_gaps(&self, log_name: &str) -> Result<TallyGaps, StoreError> {
+        let Some(contest) = self.definitions.read_round(log_name).await? else { return Ok(TallyGaps::default()) };
+        let mut counts = Counts::default();
+        let mut survey = RevisionSurvey::default();
+        let mut entries = self.stores.ballots.stream_entries(log_name, None);
+        while let Some(stored) = entries.try_next().await? {
+            counts.add_entry(&stored.entry);
+            survey.add_entry(&stored.entry);
+        }
+
+        let shown = self.definitions.assess_coverage(&contest, &counts).await?;
+        if let Some(result) = survey.finish() {
+            counts.add_entry(&result);
+        }
+        let actual = self.definitions.assess_coverage(&contest, &counts).await?;
+
+        let mut gaps = BTreeMap::new();
+        for tally in &contest.definition.tallies {
+            let (shown, actual) = (shown.find_gaps(&tally.name), actual.find_gaps(&tally.name));
+            let uncounted = actual.catching_up.map_or(0, |progress| progress.total - progress.done);
+            let unreported = actual.left_out.saturating_sub(shown.left_out);
+            let ballots = (uncounted + unreported).max(actual.other_limit.saturating_sub(shown.other_limit));
+            if ballots > 0 {
+                gaps.insert(tally.name.clone(), ballots);
+            }
+        }
+        Ok(TallyGaps { gaps, are_closing: !shown.is_complete() })
     }
 
     /// Compares ledger, log and counters, repeatedly while ballots arrive.
@@ -110,6 +158,7 @@ impl ContestVerifier {
             logged_over_limit: logged.over_limit,
             expires,
             differences: find_differences(&ledger, &counters),
+            gaps: BTreeMap::new(),
         };
         Ok(Comparison { found, log_agrees })
     }

@@ -83,6 +83,15 @@ impl Table {
         self.print_within(&mut vec![], ui)
     }
 
+    /// Prints the table to stderr.
+    pub fn report(&self, ui: &Ui) {
+        let widths = self.widths();
+        for row in &self.rows {
+            let plain: Vec<Cell> = row.iter().map(|cell| cell.text.as_str().into()).collect();
+            crate::report!("{}", format_row(&plain, &widths, ui).trim_end());
+        }
+    }
+
     /// Prints the table with columns of at least these widths, and updates the widths.
     pub fn print_within(&self, widths: &mut Vec<usize>, ui: &mut Ui) -> std::io::Result<()> {
         let own = self.widths();

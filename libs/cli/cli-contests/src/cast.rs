@@ -4,6 +4,7 @@
 mod changed;
 pub(crate) mod columns;
 mod content;
+pub(crate) mod exported;
 mod heading;
 mod journal;
 mod print;
@@ -12,8 +13,10 @@ mod progress;
 pub(crate) mod records;
 mod refused;
 mod request;
+pub(crate) mod rounding;
 mod row_numbers;
 mod send;
+mod thousands;
 pub mod values;
 mod voter_case;
 mod workbook;
@@ -88,6 +91,7 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     let records = Records::open(&file, format, &expected)?;
     records.report_title(&file);
     if options.print {
+        rounding::report_rounding(&file, format, &expected)?;
         return print::print_ballots(&file, format, records, &expected, ui);
     }
     let refused = options.rejected.as_deref().map(|path| RefusedRows::new(path, &records)).transpose()?;
@@ -107,6 +111,7 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     }
     begin_cast(&mut journal, &file, format, &expected, options)?;
     voter_case::warn_about_letter_case(&file, format, &expected)?;
+    rounding::report_rounding(&file, format, &expected)?;
     let retrying = client.clone().retry_for(RETRY_TIME);
     let mut casting = BallotSender::new(retrying, &name, contest.clone(), &file, &records, journal, refused)?;
     casting.cast_all(records).await?;

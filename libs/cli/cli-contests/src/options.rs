@@ -5,7 +5,7 @@ mod organizer;
 
 pub use contest::{
     BallotLogOptions, BallotOptions, CastOptions, ContestCommand, ExportOptions, FileFormat, GateOptions,
-    GenerateOptions, InitOptions, KindName, ReadingOptions, RowSelection, StandingsOptions, parse_pair,
+    GenerateOptions, InitOptions, KindName, RankingOptions, ReadingOptions, RowSelection, StandingsOptions, parse_pair,
 };
 pub use organizer::{
     AcceptLossOptions, ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions,

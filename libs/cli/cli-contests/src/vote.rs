@@ -1,7 +1,7 @@
 //! `vote` and `score`: cast one ballot.
 
 use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, options::OutputFormat, ui::Ui};
-use client::{Client, Error, Rejected};
+use client::{Client, Contest, Error, Rejected};
 use contests::ContestKind;
 use serde_json::{Map, Value, json};
 
@@ -38,7 +38,9 @@ pub async fn run(client: &Client, kind: ContestKind, options: &BallotOptions, ui
     ballot.insert("id".to_owned(), id.clone().into());
     ballot.extend(options.voter.iter().map(|voter| ("voter".to_owned(), Value::from(voter.clone()))));
     let cast = client.clone().retry_for(RETRY_TIME).cast(contest, json!(ballot).to_string().into_bytes()).await;
-    cast.map_err(|error| refused_ballot(error, contest))?;
+    if let Err(error) = cast {
+        return Err(explain_refusal(error, contest, known.as_ref()));
+    }
     if ui.format == OutputFormat::Name {
         return Ok(ui.print_line(id)?);
     }
@@ -61,7 +63,7 @@ fn refuse_repeated_field(pairs: &[(String, String)]) -> CommandResult {
 }
 
 /// Explains why a ballot was refused, and what to change in the command.
-fn refused_ballot(error: Error, contest: &str) -> Failure {
+fn explain_refusal(error: Error, contest: &str, known: Option<&Contest>) -> Failure {
     let Error::Refused(refusal) = &error else { return cast_failure(error) };
     if error.has_code("contest-not-open") {
         return Failure::from(error).hint(format_args!("open it with `{{marea}} contest open {contest}`"));
@@ -69,10 +71,17 @@ fn refused_ballot(error: Error, contest: &str) -> Failure {
     let Some(first) = refusal.rejected.first() else { return cast_failure(error) };
     let faults: Vec<String> = refusal.rejected.iter().map(Rejected::fault).collect();
     let failure = Failure::failed(faults.join("\n"));
-    match (first.field.as_str(), first.code.as_str()) {
-        ("voter", "missing") => failure.hint("name the voter: --voter NAME"),
-        (_, "unknown_voter") => failure
-            .hint(format_args!("vote on the page /vote/{contest}, give --voter CODE if the contest has codes, or set MAREA_TOKEN to a token with the scope `ballots`")),
+    let proof = known.and_then(|known| known.more.get("definition")?.pointer("/audience/voters")?.as_str());
+    let by_token = "or give --voter NAME and set MAREA_TOKEN to the token from `{marea} token create --scope ballots`";
+    match (first.field.as_str(), first.code.as_str(), proof) {
+        ("voter", "missing" | "unknown_voter", Some("device")) => {
+            Failure::failed(format!("`{contest}` counts one vote per browser, so a command needs a token to vote"))
+                .hint(format_args!("vote on the page /vote/{contest}, {by_token}"))
+        }
+        ("voter", "missing", Some("code")) | (_, "unknown_voter", _) => {
+            failure.hint(format_args!("give one of the contest's codes with --voter CODE, {by_token}"))
+        }
+        ("voter", "missing", _) => failure.hint("name the voter: --voter NAME"),
         _ => failure.hint(format_args!("list its fields with `{{marea}} contest show {contest}`")),
     }
 }

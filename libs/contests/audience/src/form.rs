@@ -257,8 +257,8 @@ pub(crate) fn find_title<'t>(definition: &Definition, texts: &'t Texts, field: &
 pub(crate) fn choose_input(field: &BallotField) -> (&'static str, usize) {
     match field.field_type {
         FieldType::Text { max_length, .. } => ("text", max_length),
-        // The numeric keyboards of some phones have no minus.
-        FieldType::Integer { min, .. } => (if min < 0 { "text" } else { "decimal" }, 20),
+        // The numeric keyboards of some phones have no minus, and none has a colon.
+        FieldType::Integer { min, .. } => (if min < 0 || field.is_duration { "text" } else { "decimal" }, 20),
     }
 }
 
@@ -270,7 +270,7 @@ pub(crate) fn format_value(texts: &Texts, field: &BallotField, value: &FieldValu
             field.rename_choices(text).replace(CHOICE_SEPARATOR, " · ")
         }
         FieldValue::Text(text) => field.rename_choices(text),
-        FieldValue::Integer(units) => texts.localize(&decimal::format(*units, field.decimals)),
+        FieldValue::Integer(units) => texts.localize(&field.format_units(*units)),
     }
 }
 
@@ -279,6 +279,7 @@ pub(crate) fn describe_limits(texts: &Texts, field: &BallotField) -> String {
     match (&field.field_type, field.max_choices) {
         (_, Some(max)) => texts.pick_several.replace("{max}", &max.min(field.field_type.values().len()).to_string()),
         (FieldType::Text { values, .. }, None) if !values.is_empty() => texts.pick_one.clone(),
+        _ if field.is_duration => texts.time_format.clone(),
         (FieldType::Integer { min, max }, None) if *min > -MAX_INTEGER && *max < MAX_INTEGER => {
             let range = if field.decimals == 0 { &texts.number_range } else { &texts.decimal_range };
             range.replace("{min}", &format(*min)).replace("{max}", &format(*max)).replace("{step}", &format(1))

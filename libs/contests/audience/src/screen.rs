@@ -81,7 +81,7 @@ impl Screen<'_> {
     /// Returns the part that changes. If `data-frame` changes, the script loads the whole page again.
     pub fn render_live(&self, texts: &Texts) -> Page {
         let standings = self.standings;
-        let Board { rows, omitted, notes } = Board::new(self.definition, standings, texts);
+        let Board { rows, omitted, notes, warnings } = Board::new(self.definition, standings, texts);
         let columns = rows.len().div_ceil(COLUMN_ROWS).clamp(1, 4);
         let height = rows.len().div_ceil(columns).max(1);
         let has_ended = matches!(standings.state, ContestState::Closed | ContestState::Withdrawn);
@@ -95,6 +95,7 @@ impl Screen<'_> {
                 footer {
                     span { (ballots) " " b #counted { (standings.totals.counted) } }
                     @for note in &notes { span { bdi { (note) } } }
+                    @for warning in &warnings { span.warning { (warning) } }
                     @if standings.lost > 0 { span.warning { (texts.lost_ballots.replace("{count}", &standings.lost.to_string())) } }
                     @if omitted > 0 { span { (texts.more_rows.replace("{count}", &omitted.to_string())) } }
                     @if let Some(time) = self.next_change.filter(|time| !has_ended && *time < MAX_SHOWN_TIME) {

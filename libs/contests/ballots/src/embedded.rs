@@ -237,6 +237,11 @@ impl BallotLog for EmbeddedBallots {
         self.scan("query", move |db| log::query_log(db, &contest, &query, &start)).await
     }
 
+    async fn read_counted(&self, _contest: &str, entries: &[&LedgerEntry]) -> Result<Vec<LoggedBallot>, Error> {
+        let batches: Vec<Uuid> = entries.iter().map(|entry| entry.batch).collect();
+        self.scan("batches", move |db| log::read_counted(db, &batches)).await
+    }
+
     async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error> {
         // One transaction logs a ballot and decides on it. An id has one row per tenant.
         let query = LogQuery { id: Some(id.to_owned()), limit: usize::MAX, ..LogQuery::default() };

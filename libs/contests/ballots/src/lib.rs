@@ -155,6 +155,9 @@ pub trait BallotLog: Send + Sync + 'static {
     /// Returns one page of a contest's log, newest first.
     async fn query_log(&self, contest: &str, query: &LogQuery) -> Result<LogPage, Error>;
 
+    /// Returns the counted ballots of these entries' batches that the log still has, in any order. Rows have no voter.
+    async fn read_counted(&self, contest: &str, entries: &[&LedgerEntry]) -> Result<Vec<LoggedBallot>, Error>;
+
     /// Returns the ballot with this id and without a token. `None` until it is decided whether it counts.
     async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error>;
 

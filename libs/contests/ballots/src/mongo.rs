@@ -222,6 +222,10 @@ impl BallotLog for MongoBallots {
         self.run_operation("query", log::query_log(&self.0, contest, query, start)).await
     }
 
+    async fn read_counted(&self, contest: &str, entries: &[&LedgerEntry]) -> Result<Vec<LoggedBallot>, Error> {
+        self.run_within(LONG_TIMEOUT, "batches", log::read_counted(&self.0, contest, entries)).await
+    }
+
     async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error> {
         self.0.receipts.find(self, format!("{contest}//{id}")).await
     }

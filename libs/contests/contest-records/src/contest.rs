@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use blobs::Error;
 use bytes::Bytes;
-use contests::{ContestRevision, Definition, Gate, NumberedGate};
+use contests::{ContestRevision, Definition, Gate, NumberedGate, definition::BallotField};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -16,18 +16,27 @@ const CURRENT: &str = "current";
 const WITHDRAWN: &str = "withdrawn";
 /// Exists until the first ballot. Contests of earlier versions lack it, because they may have ballots.
 const UNVOTED: &str = "unvoted";
+/// Exists if the contest was created by 0.7.0 or later: see [`Definition::with_plain_quotes`].
+const PLAIN_QUOTES: &str = "plain-quotes";
+/// Exists once 0.7.0 or later has added a tally or changed the limit per voter. From then on, even closed rounds of
+/// earlier versions are completed from their logs.
+const RECOUNT: &str = "recount";
 const REVEALED: &str = "revealed";
 const GATE_CHANGES: &str = "gates/";
 /// Maximum number of attempts to change a gate. Concurrent changes are rare, because people send the commands.
 const MAX_ATTEMPTS: usize = 32;
 
-/// Times of the last changes of a contest, by the store's clock.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+/// Changes of a contest. Times are by the store's clock.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ContestChanges {
     /// Time at which the current revision replaced another one. `None` for the first revision.
     pub redefined: Option<Timestamp>,
     /// Time of the gate's last command.
     pub commanded: Option<Timestamp>,
+    /// Every stored revision.
+    pub revisions: Vec<ContestRevision>,
+    /// True if closed rounds may change, so that their rankings include the ballots of versions before 0.7.0.
+    pub allows_recount: bool,
 }
 
 /// Progress of a reveal.
@@ -62,11 +71,18 @@ impl ContestRecords {
             Err(Error::Corrupt { .. }) => (None, false),
             read => read.map(|current| (current, current.is_none()))?,
         };
-        self.refuse_changed_rules(definition, current).await?;
+        let earlier = self.read_replaced(definition, current).await?;
+        self.refuse_changed_rules(definition, earlier.as_ref()).await?;
         self.store_revision(definition).await?;
+
         if is_new {
-            self.blobs.create_json(&self.key(name, UNVOTED)?, &true).await?;
+            let [unvoted, plain_quotes] = [self.key(name, UNVOTED)?, self.key(name, PLAIN_QUOTES)?];
+            futures::try_join!(self.blobs.create_json(&unvoted, &true), self.blobs.create_json(&plain_quotes, &true))?;
         }
+        if earlier.is_some_and(|earlier| definition.counts_differently_from(&earlier)) {
+            self.blobs.create_json(&self.key(name, RECOUNT)?, &true).await?;
+        }
+
         if current == Some(revision) {
             return Ok(());
         }
@@ -76,7 +92,8 @@ impl ContestRecords {
     /// Fails with [`Error::Refused`] if a tally had another meaning in an earlier revision, because the counters keep
     /// the old counts, and if a rule for voters changes after the first ballot.
     pub async fn check_definition(&self, definition: &Definition) -> Result<(), Error> {
-        self.refuse_changed_rules(definition, self.read_current_revision(&definition.name).await?).await?;
+        let earlier = self.read_replaced(definition, self.read_current_revision(&definition.name).await?).await?;
+        self.refuse_changed_rules(definition, earlier.as_ref()).await?;
         self.refuse_redefined_tallies(definition).await
     }
 
@@ -103,18 +120,22 @@ impl ContestRecords {
         self.blobs.delete(&self.key(name, UNVOTED)?).await
     }
 
-    async fn refuse_changed_rules(
+    /// Returns the current revision, if a definition differs from it.
+    async fn read_replaced(
         &self,
         definition: &Definition,
         current: Option<ContestRevision>,
-    ) -> Result<(), Error> {
-        let Some(current) = current.filter(|current| *current != definition.revision()) else { return Ok(()) };
-        let earlier = match self.read_definition(&definition.name, current).await {
+    ) -> Result<Option<Definition>, Error> {
+        let Some(current) = current.filter(|current| *current != definition.revision()) else { return Ok(None) };
+        match self.read_definition(&definition.name, current).await {
             // A return to an older version of Marea must be able to replace it.
-            Err(Error::Corrupt { .. }) => None,
-            read => read?,
-        };
-        match earlier.and_then(|earlier| definition.find_changed_rule(&earlier)) {
+            Err(Error::Corrupt { .. }) => Ok(None),
+            read => read,
+        }
+    }
+
+    async fn refuse_changed_rules(&self, definition: &Definition, earlier: Option<&Definition>) -> Result<(), Error> {
+        match earlier.and_then(|earlier| definition.find_changed_rule(earlier)) {
             Some(key) if self.blobs.get(&self.key(&definition.name, UNVOTED)?).await?.is_none() => {
                 Err(Error::Refused(format!(
                     "`{key}` cannot change like this after the first ballot; keep it as it was, or create another contest"
@@ -160,6 +181,16 @@ impl ContestRecords {
         Ok(Some(definition))
     }
 
+    /// Returns the definition at a revision as rankings read it: see [`Definition::with_plain_quotes`].
+    pub async fn read_for_counting(&self, name: &str, revision: ContestRevision) -> Result<Option<Definition>, Error> {
+        let Some(definition) = self.read_definition(name, revision).await? else { return Ok(None) };
+        let merges_spellings = definition.fields.iter().any(BallotField::merges_spellings);
+        if merges_spellings && self.blobs.get(&self.key(name, PLAIN_QUOTES)?).await?.is_some() {
+            return Ok(Some(definition.with_plain_quotes()));
+        }
+        Ok(Some(definition))
+    }
+
     /// Returns the current revision of a contest.
     pub async fn read_current_revision(&self, name: &str) -> Result<Option<ContestRevision>, Error> {
         self.blobs.read_json(&self.key(name, CURRENT)?).await
@@ -172,15 +203,17 @@ impl ContestRecords {
         Ok(entries.iter().filter_map(|entry| entry.key.strip_prefix(&prefix)?.parse().ok()).collect())
     }
 
-    /// Returns the times of a contest's last changes.
+    /// Returns the changes of a contest.
     pub async fn find_contest_changes(&self, name: &str) -> Result<ContestChanges, Error> {
         let prefix = self.key(name, "")?;
         let entries = self.blobs.list(&prefix, None, usize::MAX).await?;
         let parts = || entries.iter().filter_map(|entry| Some((entry.key.strip_prefix(&prefix)?, entry.modified)));
-        let revisions = parts().filter(|(part, _)| part.parse::<ContestRevision>().is_ok()).count();
+        let revisions: Vec<ContestRevision> = parts().filter_map(|(part, _)| part.parse().ok()).collect();
         let current = parts().find(|(part, _)| *part == CURRENT).map(|(_, modified)| modified);
         let commanded = parts().filter(|(part, _)| part.starts_with(GATE_CHANGES)).map(|(_, modified)| modified).max();
-        Ok(ContestChanges { redefined: current.filter(|_| revisions > 1), commanded })
+        let allows_recount = parts().any(|(part, _)| part == RECOUNT);
+        let redefined = if revisions.len() > 1 { current } else { None };
+        Ok(ContestChanges { redefined, commanded, revisions, allows_recount })
     }
 
     /// Returns the stored names of all contests with a current revision, in all editions.

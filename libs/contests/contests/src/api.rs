@@ -85,6 +85,10 @@ pub struct VerifyResult<T = Totals> {
     pub expires: bool,
     /// Counters that differ; at most 100.
     pub differences: Vec<CounterDifference>,
+    /// Numbers of earlier ballots that tallies have not counted, by tally; absent if there are none. A rebuild counts
+    /// them, or else marks the ranking as incomplete.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub gaps: BTreeMap<String, u64>,
 }
 
 /// A counter that differs.

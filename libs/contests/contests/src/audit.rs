@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::standings::Totals;
+use crate::{catch_up::SUPPLEMENT_PRODUCER, standings::Totals};
 
 mod accepted;
 mod signal;
@@ -141,8 +141,9 @@ impl Audit {
         totals: Totals,
         context: AuditContext<'_>,
     ) -> Self {
+        let summaries = summaries.iter().filter(|summary| summary.producer != SUPPLEMENT_PRODUCER);
         let mut sources: BTreeMap<Uuid, (ProducerSummary, Option<&ComparedCount>)> =
-            summaries.iter().map(|summary| (summary.producer, (summary.clone(), None))).collect();
+            summaries.map(|summary| (summary.producer, (summary.clone(), None))).collect();
         for compared in context.counts {
             let AcceptedCount { producer, time: newest, .. } = compared.count;
             let without_entries = || (ProducerSummary { producer, newest, ..ProducerSummary::default() }, None);

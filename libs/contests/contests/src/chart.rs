@@ -3,7 +3,7 @@
 use sha2::{Digest as _, Sha256};
 
 use crate::{
-    Definition, decimal,
+    Definition,
     definition::{BallotField, FieldType, Measure, Order, Tally},
     standings::RankingRow,
 };
@@ -57,7 +57,7 @@ impl BallotField {
         let values: Vec<String> = match &self.field_type {
             FieldType::Text { values, .. } => values.clone(),
             FieldType::Integer { min, max } if max.abs_diff(*min) < HUES.len() as u64 => {
-                (*min..=*max).map(|units| decimal::format(units, self.decimals)).collect()
+                (*min..=*max).map(|units| self.format_units(units)).collect()
             }
             FieldType::Integer { .. } => return None,
         };
@@ -66,7 +66,7 @@ impl BallotField {
 
     /// Returns true for a whole number from 1 to at most 10, which forms show as stars.
     pub fn has_stars(&self) -> bool {
-        self.decimals == 0 && matches!(self.field_type, FieldType::Integer { min: 1, max: 2..=10 })
+        self.decimals == 0 && !self.is_duration && matches!(self.field_type, FieldType::Integer { min: 1, max: 2..=10 })
     }
 }
 

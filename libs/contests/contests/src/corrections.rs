@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 pub use crate::ledger::versions::BallotVersion;
 use crate::{
-    Definition,
-    ledger::{OTHERS_KEY, RULINGS, VERSIONS, count_tally, list_counters},
+    Definition, FieldValue,
+    catch_up::LATE_VALUES,
+    ledger::{KEY_SEPARATOR, OTHERS_KEY, RULINGS, VERSIONS, count_tally, list_counters},
     spelling::normalized,
     strike::{Ruling, StrikeTarget},
 };
@@ -140,6 +141,16 @@ fn read_versions<'c>(definition: &Definition, counters: &'c BTreeMap<String, i64
             by_id.entry(version.id).or_insert((version, 0)).1 += amount;
         }
     }
+
+    for (key, _) in list_counters(counters, LATE_VALUES) {
+        if let [tenant, id, field, text] = key.split(KEY_SEPARATOR).collect::<Vec<_>>()[..]
+            && let Some((version, _)) = by_id.get_mut(&(tenant, id))
+            && let Some(position) = definition.field_position(field)
+        {
+            version.values[position] = FieldValue::Text(definition.fields[position].rename_choices(text).into());
+        }
+    }
+
     let logged = by_id.into_values().filter(|(_, counted)| *counted > 0);
     let mut versions: Vec<BallotVersion<'c>> = logged.map(|(version, _)| version).collect();
     versions.sort_unstable_by_key(|version| version.order);

@@ -1,7 +1,10 @@
 //! Numbers with a fixed number of decimals. They are kept as whole *units* of their last decimal, so sums are exact.
 
+mod notation;
 #[cfg(test)]
 mod tests;
+
+pub use notation::{Rounded, find_separator, remove_separators, round};
 
 /// Highest number of decimals of a field.
 pub const MAX_DECIMALS: u8 = 6;
@@ -9,6 +12,11 @@ pub const MAX_DECIMALS: u8 = 6;
 const MAX_EXPONENT: usize = 18;
 /// Number of digits between two thousands separators.
 const GROUP_DIGITS: usize = 3;
+/// Marks for a missing number, in any letter case.
+const MISSING_MARKS: [&str; 18] = [
+    "NA", "N/A", "#N/A", "n.a.", "<NA>", "NaN", "null", "None", "\\N", "-", "--", "–", "—", "?", "DNF", "DNS", "DSQ",
+    "DQ",
+];
 
 /// Returns the number of units in 1.
 pub fn scale(decimals: u8) -> i64 {
@@ -31,13 +39,24 @@ pub fn parse(text: &str, decimals: u8) -> Option<i64> {
     format!("0{whole}{kept:0<width$}").parse::<i64>().ok().map(|units| sign * units)
 }
 
-/// Parses a trimmed number as people and spreadsheets write it into units: like [`parse`], also with a plus sign. A
-/// whole number may have the notations `4.0`, `4,0` and `1.989E+03`.
+/// Parses a trimmed number as people and spreadsheets write it into units: like [`parse`], also with a plus sign, an
+/// exponent, or [certain separators of thousands](remove_separators). A whole number may have the notations `4.0`, `4,0`
+/// and `1.989E+03`, but no exponent that may hide rounded digits.
 pub fn parse_typed(text: &str, decimals: u8) -> Option<i64> {
-    match decimals {
+    let plain = match decimals {
         0 => parse_whole(text),
         _ => parse(text.strip_prefix('+').unwrap_or(text), decimals),
+    };
+    let has_other_notation = || remove_separators(text).is_some() || (decimals > 0 && text.contains(['e', 'E']));
+    if plain.is_some() || !has_other_notation() {
+        return plain;
     }
+    round(text, decimals).filter(|rounded| rounded.is_exact).map(|rounded| rounded.units)
+}
+
+/// Returns true if a trimmed text is one of the marks that programs and lists of results write for a missing number.
+pub fn is_missing_mark(text: &str) -> bool {
+    MISSING_MARKS.iter().any(|mark| mark.eq_ignore_ascii_case(text))
 }
 
 /// Returns `None` if digits may have been rounded away, and for `12.000`, which may be twelve thousand.

@@ -6,6 +6,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{decimal, duration};
+
 mod audience;
 mod canonical;
 mod captions;
@@ -144,9 +146,13 @@ pub struct BallotField {
     pub optional: bool,
     /// True if a missing value is drawn at random from the listed values.
     pub draw: bool,
-    /// Number of decimals; 0 unless the type in the file is `decimal`. Values and limits of such a field are integers,
+    /// Number of decimals; 0 unless the type in the file is `decimal` or `duration`. Values and limits of such a field are integers,
     /// in [units](crate::decimal) of its last decimal.
     pub decimals: u8,
+    /// True if the numbers are seconds, which people read and write as [times](crate::duration).
+    pub is_duration: bool,
+    /// True if a value with further decimals is rounded instead of refused.
+    pub rounds: bool,
     /// Highest number of listed values in one ballot; `None` if a ballot has one.
     pub max_choices: Option<usize>,
     /// Earlier names of listed values or typed texts, oldest first, each with the current name.
@@ -155,10 +161,33 @@ pub struct BallotField {
     pub removed: Vec<String>,
     /// True if texts that differ only in letter case or spacing are the same.
     pub ignores_case: bool,
+    /// True if `ignores_case` also covers typographic quotes and dashes: see [`Definition::with_plain_quotes`].
+    has_plain_quotes: bool,
     typed: TypedTexts,
 }
 
 impl BallotField {
+    /// Parses a trimmed number or time as people write it into the units of this field.
+    pub fn parse_units(&self, text: &str) -> Option<i64> {
+        if self.is_duration {
+            duration::parse(text, self.decimals)
+        } else if self.rounds {
+            decimal::round(text, self.decimals).map(|rounded| rounded.units)
+        } else {
+            decimal::parse_typed(text, self.decimals)
+        }
+    }
+
+    /// Formats units of this field for people.
+    pub fn format_units(&self, units: i64) -> String {
+        if self.is_duration { duration::format(units, self.decimals) } else { decimal::format(units, self.decimals) }
+    }
+
+    /// Returns units of this field as a value of a ballot: a number, or a time as text.
+    pub fn to_json(&self, units: i64) -> serde_json::Value {
+        if self.is_duration { self.format_units(units).into() } else { decimal::to_json(units, self.decimals).into() }
+    }
+
     /// Returns the number of possible values, counting a missing one; `u64::MAX` for free text.
     fn count_possible_values(&self) -> u64 {
         let values = match &self.field_type {
@@ -236,6 +265,8 @@ pub struct Tally {
     pub then: Vec<usize>,
     /// True if an average of three or more values leaves out the highest and the lowest one.
     pub drops_extremes: bool,
+    /// Number of values that an average needs for a place.
+    pub min_ballots: Option<u32>,
     /// Conditions that a ballot must meet to be included.
     pub conditions: Vec<Condition>,
     /// Maximum number of keys. Ballots with any further key are added to one counter for all others.
@@ -371,9 +402,24 @@ impl Definition {
         let differs = |tally: &&Tally| {
             other.find_tally(&tally.name).is_some_and(|namesake| {
                 canonical::describe_counting(other, namesake) != canonical::describe_counting(self, tally)
+                    || self.widens_condition(other, namesake)
             })
         };
         self.tallies.iter().find(differs).map(|tally| tally.name.as_str())
+    }
+
+    /// Returns true if this definition merges the choice in a condition of an earlier tally with another choice, whose
+    /// ballots that tally has not counted.
+    fn widens_condition(&self, earlier: &Self, tally: &Tally) -> bool {
+        let is_merged = |condition: &Condition| {
+            let before = &earlier.fields[condition.field];
+            let field = &self.fields[self.field_position(&before.name)?];
+            let ExpectedValue::Text(wanted) = &condition.value else { return None };
+            let current = field.find_choice(wanted)?;
+            let mut others = before.field_type.values().iter().filter(|value| *value != wanted);
+            Some(others.any(|other| field.find_choice(other) == Some(current)))
+        };
+        !self.voters.corrections && tally.conditions.iter().any(|condition| is_merged(condition) == Some(true))
     }
 
     /// Returns the first key that differs from `earlier` and must not change after the first ballot, because voters could
@@ -401,7 +447,8 @@ impl Definition {
 
     /// Checks a changed definition, and computes its revision.
     pub(crate) fn reparse(&self) -> Result<Self, Vec<document::Problem>> {
-        Self::parse_canonical_json(&canonical::to_json(self))
+        let parsed = Self::parse_canonical_json(&canonical::to_json(self))?;
+        Ok(if self.has_plain_quotes() { parsed.with_plain_quotes() } else { parsed })
     }
 
     /// Returns true if ballots can have more keys than the tally allows.

@@ -108,7 +108,7 @@ impl Definition {
         })
     }
 
-    /// Returns this contest with the typed texts that were removed and renamed in an earlier revision; `None` if it lacks
+    /// Returns this contest with the renames and the removed typed texts of an earlier revision; `None` if it lacks
     /// none. Otherwise, applying the original file again would bring an insult back.
     ///
     /// # Errors
@@ -116,9 +116,13 @@ impl Definition {
     pub fn keep_edited_texts(&self, earlier: &Self) -> Result<Option<Self>, Vec<Problem>> {
         let mut changed = self.clone();
         let mut has_kept = false;
-        for field in changed.fields.iter_mut().filter(|field| field.is_typed()) {
-            let before = earlier.fields.iter().find(|before| before.name == field.name && before.is_typed());
-            has_kept |= before.is_some_and(|before| field.keep_edits_of(before));
+        for field in &mut changed.fields {
+            let Some(before) = earlier.fields.iter().find(|before| before.name == field.name) else { continue };
+            has_kept |= match (field.is_typed(), before.is_typed()) {
+                (true, true) => field.keep_edits_of(before),
+                (false, false) => field.keep_renames_of(before),
+                _ => false,
+            };
         }
         has_kept.then(|| changed.reparse()).transpose()
     }

@@ -10,8 +10,11 @@ use crate::{
     standings::{Ranking, RowValue},
 };
 
+mod replay;
 #[cfg(test)]
 mod tests;
+
+pub use replay::{CURRENT, ExportCheck, ExportedRow, REMOVED};
 
 /// Writes the lines of a table, each with its line break.
 #[derive(Debug, Default)]

@@ -6,6 +6,7 @@ use crate::{
     Ballot, Batch, Definition, FieldValue, LedgerEntry,
     definition::JUDGE_FIELD,
     ledger::{KEY_SEPARATOR, RULINGS, VERSIONS},
+    spelling::fold_typed,
     strike::{Ruling, StrikeTarget},
 };
 
@@ -23,6 +24,10 @@ pub struct Forgetting {
     pub counted_fields: BTreeSet<String>,
     /// True if the field with a judge's name gets the new name.
     pub renames_judge: bool,
+    /// Text that names the person in one of `searched_fields`, in any letter case.
+    pub hidden_text: String,
+    /// Hidden fields with typed texts. A ballot that has `hidden_text` in one keeps its voter, who may be somebody else.
+    pub searched_fields: BTreeSet<String>,
 }
 
 impl Forgetting {
@@ -39,7 +44,31 @@ impl Forgetting {
         let (counted_fields, erased_fields) =
             hidden.partition(|name| revisions.iter().any(|revision| is_counted(revision, name)));
         let renames_judge = revisions.iter().any(|revision| revision.voters.is_jury);
-        Self { pseudonyms, erased_fields, counted_fields, renames_judge }
+        let (hidden_text, searched_fields) = Default::default();
+        Self { pseudonyms, erased_fields, counted_fields, renames_judge, hidden_text, searched_fields }
+    }
+
+    /// Returns the changes for the ballots that name a person in a hidden field, such as an e-mail address.
+    pub fn of_hidden_text(revisions: &[&Definition], text: &str) -> Self {
+        let mut searched_fields = BTreeSet::new();
+        for revision in revisions {
+            let hidden = revision.fields.iter().filter(|field| field.is_typed() && revision.is_hidden(&field.name));
+            searched_fields.extend(hidden.map(|field| field.name.clone()));
+        }
+        Self { hidden_text: text.to_owned(), searched_fields, ..Self::new(revisions, [], "") }
+    }
+
+    /// Returns true if a field with this text names the person.
+    pub fn is_named_by(&self, field: &str, text: &str) -> bool {
+        self.searched_fields.contains(field) && fold_typed(text) == fold_typed(&self.hidden_text)
+    }
+
+    /// Returns true if a ballot of a batch changes.
+    pub fn concerns(&self, batch: &Batch<'_>, tenant: &str, voter: Option<&str>, values: &[FieldValue<'_>]) -> bool {
+        let mut named = batch.header.fields.iter().zip(values);
+        voter.is_some_and(|voter| self.find_pseudonym(tenant, voter).is_some())
+            || named
+                .any(|(field, value)| matches!(value, FieldValue::Text(text) if self.is_named_by(&field.name, text)))
     }
 
     /// Returns the new name if a ballot of this tenant and voter is the forgotten voter's, or strikes that voter.
@@ -51,14 +80,20 @@ impl Forgetting {
     /// Returns the body of a batch without the voter.
     pub fn rewrite_batch(&self, batch: &Batch<'_>) -> Vec<u8> {
         batch.encode_edited(|tenant, ballot: &mut Ballot<'_>| {
-            let Some(pseudonym) = ballot.voter.as_deref().and_then(|voter| self.find_pseudonym(tenant, voter)) else {
+            if !self.concerns(batch, tenant, ballot.voter.as_deref(), &ballot.values) {
                 return;
-            };
-            ballot.voter = Some(pseudonym.to_owned().into());
+            }
+
+            let pseudonym = ballot.voter.as_deref().and_then(|voter| self.find_pseudonym(tenant, voter));
+            if let Some(pseudonym) = pseudonym {
+                ballot.voter = Some(pseudonym.to_owned().into());
+            }
             for (field, value) in batch.header.fields.iter().zip(&mut ballot.values) {
                 if self.erased_fields.contains(&field.name) {
                     *value = FieldValue::Missing;
-                } else if self.is_judge_field(&field.name) && matches!(value, FieldValue::Text(_)) {
+                } else if let (Some(pseudonym), FieldValue::Text(_)) = (pseudonym, &value)
+                    && self.is_judge_field(&field.name)
+                {
                     *value = FieldValue::Text(pseudonym.to_owned().into());
                 }
             }
@@ -98,9 +133,5 @@ impl Forgetting {
 fn is_counted(definition: &Definition, name: &str) -> bool {
     let Some(field) = definition.field_position(name) else { return false };
     definition.voters.per == Some(field)
-        || definition.tallies.iter().any(|tally| {
-            tally.by.contains(&field)
-                || tally.measure.field() == Some(field)
-                || tally.conditions.iter().any(|condition| condition.field == field)
-        })
+        || definition.tallies.iter().any(|tally| tally.list_used_fields().contains(&field))
 }

@@ -68,9 +68,7 @@ impl<'d> Generator<'d> {
 
     fn draw_value(&mut self, field: &BallotField) -> Value {
         match &field.field_type {
-            FieldType::Integer { min, max } => {
-                crate::decimal::to_json(self.draw_integer(*min, *max), field.decimals).into()
-            }
+            FieldType::Integer { min, max } => field.to_json(self.draw_integer(*min, *max)),
             FieldType::Text { values, .. } if !values.is_empty() => self.random.pick_popular(values).clone().into(),
             FieldType::Text { max_length, .. } => {
                 let text = match field.name.as_str() {

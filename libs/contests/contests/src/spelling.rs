@@ -57,6 +57,20 @@ pub fn fold_typed(text: &str) -> String {
     fold_letters(&folded).filter(|character| !is_invisible(*character)).nfc().collect()
 }
 
+/// Replaces the quotes and dashes that phones and word processors insert by those of a keyboard.
+pub fn straighten_quotes(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() {
+        return text.into();
+    }
+    let straighten = |character| match character {
+        '\u{2018}'..='\u{201b}' | '\u{2032}' | '\u{2039}' | '\u{203a}' | '\u{2bc}' | '\u{b4}' => '\'',
+        '\u{201c}'..='\u{201f}' | '\u{2033}' | '\u{ab}' | '\u{bb}' => '"',
+        '\u{2010}'..='\u{2015}' | '\u{2212}' => '-',
+        other => other,
+    };
+    text.chars().map(straighten).collect()
+}
+
 /// Returns true for the soft hyphen, characters without a width, marks of direction, and selectors of variants.
 fn is_invisible(character: char) -> bool {
     matches!(

@@ -117,6 +117,13 @@ pub struct Standings {
 }
 
 impl Standings {
+    /// Returns the warnings of all rankings in one text.
+    pub fn format_warnings(&self) -> Option<String> {
+        let describe = |(name, ranking): (&String, &Ranking)| Some(format!("{name}: {}", ranking.format_warnings()?));
+        let warnings: Vec<String> = self.tallies.iter().filter_map(describe).collect();
+        (!warnings.is_empty()).then(|| warnings.join(" "))
+    }
+
     /// Returns the texts that the rankings have for a field, each once, beginning with those of the board.
     pub fn list_texts(&self, field: &str) -> Vec<&str> {
         let rankings = self.tallies.get(&self.board).into_iter().chain(self.tallies.values());

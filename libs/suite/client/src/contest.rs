@@ -89,6 +89,8 @@ impl Contest {
 #[derive(Deserialize)]
 struct DefinedContest {
     definition: Box<RawValue>,
+    #[serde(default)]
+    plain_quotes: bool,
 }
 
 /// Parameter of [`Client::ballots`] that selects a round, even if the contest has a field `round`.
@@ -230,12 +232,13 @@ impl Client {
         // Parsed twice, because a map of values loses the order.
         let whole: Box<RawValue> = self.get_json(url.clone()).await?;
         let contest = serde_json::from_str(whole.get()).map_err(|e| unexpected(e.to_string()))?;
-        let DefinedContest { definition } = serde_json::from_str(whole.get()).map_err(|e| unexpected(e.to_string()))?;
+        let DefinedContest { definition, plain_quotes } =
+            serde_json::from_str(whole.get()).map_err(|e| unexpected(e.to_string()))?;
         let describe_first =
             |problems: Vec<task_model::Problem>| problems.first().map(ToString::to_string).unwrap_or_default();
         let definition = Definition::parse_canonical_json(definition.get())
             .map_err(|problems| unexpected(describe_first(problems)))?;
-        Ok((contest, definition))
+        Ok((contest, if plain_quotes { definition.with_plain_quotes() } else { definition }))
     }
 
     /// Returns the standings. `query` may choose a `tally` and the number of rows (`top`).

@@ -61,7 +61,7 @@ async fn read_standings(client: &Client, name: &str) -> Result<StandingsWithHist
     match client.standings_with_history(name, &[TOP_ROWS]).await {
         Err(error) if error.status() == Some(400) => {
             let standings = client.standings(name, &[TOP_ROWS]).await?;
-            Ok(StandingsWithHistory { standings, history: None })
+            Ok(StandingsWithHistory { standings, warning: None, history: None })
         }
         read => read,
     }

@@ -108,7 +108,7 @@ impl StandingsStream {
 
     /// Adds the definition of the standings, and reads it again after a change.
     async fn add_definition(&mut self, read: StandingsWithHistory) -> Option<ContestPage> {
-        let StandingsWithHistory { standings, history } = read;
+        let StandingsWithHistory { standings, history, .. } = read;
         if standings.revision != self.definition.revision() {
             (_, self.definition) = self.client.contest_defined(&standings.contest).await.ok()?;
         }

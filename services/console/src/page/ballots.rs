@@ -137,7 +137,7 @@ fn render_filter(log: &BallotLog, field: &BallotField) -> Markup {
     html! {
         @if !values.is_empty() && field.max_choices.is_none() {
             div { label for={ "q-" (name) } { (title) } (render_select(name, &values, value)) }
-        } @else if is_integer(field) {
+        } @else if is_integer(field) && !field.is_duration {
             div {
                 label for={ "q-" (name) } { (title) }
                 input.narrow id={ "q-" (name) } name=(name) value=(value) type="number" step=(decimal::format(1, field.decimals));

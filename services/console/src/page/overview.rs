@@ -178,6 +178,7 @@ fn render_contest(OpenContest { contest, definition, standings }: &OpenContest) 
             }
             @match board {
                 Some(board) => {
+                    (board.render_warnings())
                     (render_ranking(board, &board.ranking.rows))
                     @if !board.rules.order.is_descending() { p.hint { "Lowest wins" } }
                 },

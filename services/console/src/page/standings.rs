@@ -5,7 +5,7 @@ use contests::{
     chart::ChartKind,
     definition::Tally,
     gate::ContestState,
-    standings::{Ranking, RankingKind, RankingRow, RowValue},
+    standings::{Ranking, RankingRow, RowValue},
 };
 use document::amounts::format_phrase;
 use maud::{Markup, html};
@@ -105,17 +105,14 @@ impl TitledTally<'_> {
 
     /// Returns what the title does not say. May be empty.
     pub(super) fn describe(&self) -> String {
-        // Their keys were new when the tally had already reached `max_keys`.
-        let others = self.ranking.find_others().map(|others| match self.ranking.kind {
-            RankingKind::Sum(_) => {
-                format!("Ballots without a row of their own add up to {}", format_value(Some(&others)))
-            }
-            RankingKind::Count | RankingKind::Average { .. } | RankingKind::Best(_) => {
-                format!("Ballots without a row of their own: {}", format_value(Some(&others)))
-            }
-        });
-        let notes = [self.definition.explain_tally(self.rules)].into_iter().chain(others);
-        notes.filter(|note| !note.is_empty()).collect::<Vec<_>>().join(" · ")
+        self.definition.explain_tally(self.rules)
+    }
+
+    /// Renders why the ranking may differ from a recount, if it may.
+    pub(super) fn render_warnings(&self) -> Markup {
+        html! {
+            @if let Some(warnings) = self.ranking.format_warnings() { p.reason.busy role="status" { (warnings) } }
+        }
     }
 }
 

@@ -47,6 +47,7 @@ fn render_ranking(standings: &Standings, tally: TitledTally<'_>, key: &[String])
     let part = if ranking.found.is_some() { None } else { page.describe() };
     let caption: Vec<String> = [tally.describe()].into_iter().chain(part).filter(|text| !text.is_empty()).collect();
     html! {
+        (tally.render_warnings())
         @if !ranking.by.is_empty() {
             form.row method="get" action=(path) role="search" aria-label="Rows" {
                 @if standings.hidden { input type="hidden" name="view" value="private"; }
@@ -69,7 +70,7 @@ fn render_ranking(standings: &Standings, tally: TitledTally<'_>, key: &[String])
         @match ranking.found {
             Some(found) => p #found role="status" {
                 @if let Some(place) = found.rank { strong { "Place " (format_number(place)) } " of " (format_number(ranking.total as u64)) ". " }
-                @else { "This row has no value, and so no place. " }
+                @else { "This row has no place. " }
                 a href=(url(found.offset / ROWS_PER_PAGE)) { "Show its page" }
             },
             None if !key.is_empty() => p #found .bad role="alert" { "This ranking has no row " bdi { (row_label(key)) } "." },

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use contest_records::CountSource;
+use contest_records::{AcceptedBallots, CountSource};
 use futures::{StreamExt as _, future::join_all, stream};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
@@ -44,6 +44,17 @@ impl ActiveContests {
             }
         };
         tokio::join!(storing, reporting);
+    }
+
+    /// Returns true if any process has accepted a ballot in a round.
+    pub(crate) async fn has_ballots(&self, log_name: &str) -> Result<bool, blobs::Error> {
+        if self.batch_numbers.lock().get(log_name).is_some_and(|numbers| numbers.has_batches()) {
+            return Ok(true);
+        }
+
+        let mut accepted = AcceptedBallots::default();
+        self.records.follow_accepted(log_name, &mut accepted).await?;
+        Ok(accepted.list_counts().iter().any(|count| count.ballots > 0))
     }
 
     /// Stores the counts once more, after the last confirm.

@@ -31,6 +31,7 @@ impl Ingest {
         peer: Peer,
     ) -> Result<AdmittedRequest, Refusal> {
         let AdmittedCaller { contest, sender } = self.admit_caller(&target.contest, target.kind, headers, peer).await?;
+        target.check_further_path(&contest.definition)?;
         Ok(AdmittedRequest { contest, sender, voter: read_voter(headers)? })
     }
 }

@@ -59,7 +59,7 @@ pub struct PutOptions {
 /// files.
 #[utoipa::path(
     put, path = "/contests/{contest}", tag = "contests", operation_id = "put_contest",
-    params(("contest" = String, Path, description = "Name of the contest."), PutOptions, ("If-Match" = Option<String>, Header, description = "Revision that the contest must still have, in quotes. Without it, typed texts stay removed and renamed.", nullable = false)),
+    params(("contest" = String, Path, description = "Name of the contest."), PutOptions, ("If-Match" = Option<String>, Header, description = "Revision that the contest must still have, in quotes. Without it, renames and removed texts stay.", nullable = false)),
     request_body(
         description = "The answers for a template, or a contest file of at most 64 KiB.",
         content((TemplateAnswers = "application/json"), (String = "application/yaml")),
@@ -91,11 +91,11 @@ pub(super) async fn put_contest(
     let (mut definition, mut warnings) = read_definition(&existing, &name, options.create, request).await?;
     // A sender that names the revision knows its edits.
     if expected_revision.is_none()
-        && let Ok(existing) = existing
+        && let Ok(existing) = &existing
         && let Some(kept) = definition.keep_edited_texts(&existing.definition).map_err(refuse_contest)?
     {
         definition = kept;
-        let message = "typed texts stay removed and renamed; `marea contest add-choice` and `rename` take that back";
+        let message = "earlier renames and removed texts stay; `marea contest rename` and `add-choice` take them back";
         warnings.push(Problem::warning("edits_kept", message).at("fields"));
     }
     let change = ContestChange {
@@ -106,6 +106,14 @@ pub(super) async fn put_contest(
         expected_revision,
     };
     let created = Box::pin(ingest.0.contests.organize(&name, Some(&definition), change)).await?;
+    if let Ok(existing) = existing {
+        let left_out = definition.warn_about_earlier_ballots(&existing.definition);
+        // The change is stored, so a failure must not hide the warnings.
+        if !left_out.is_empty() && ingest.0.contests.has_ballots(&existing.log_name()).await.unwrap_or(true) {
+            warnings.extend(left_out);
+        }
+    }
+
     if !options.dry_run {
         let action = if created { "contest.created" } else { "contest.changed" };
         let detail = format!("revision {}", definition.revision());

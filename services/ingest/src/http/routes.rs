@@ -46,7 +46,7 @@ enum Answers {
     /// A quorum of the broker has the ballots.
     #[response(status = 202)]
     Accepted(#[to_schema] CastAnswer),
-    /// The body is empty, not JSON or not UTF-8. A stream ends at the first line that is not UTF-8; `accepted` and
+    /// The path is refused, or the body is empty, not JSON or not UTF-8. A stream ends at the first line that is not UTF-8; `accepted` and
     /// `ids` describe the ballots before it.
     #[response(status = 400, content_type = "application/problem+json")]
     Malformed(#[to_schema] BallotProblem),
@@ -130,6 +130,8 @@ route! {
 }
 route! {
     /// Vote in a contest
+    ///
+    /// A further path is ignored. It must not have a dot segment, an encoded slash, or a value of a drawn field.
     votes_in, "/votes/{contest}", "contest"
 }
 route! {
@@ -138,5 +140,7 @@ route! {
 }
 route! {
     /// Send scores to a contest
+    ///
+    /// A further path is ignored. It must not have a dot segment, an encoded slash, or a value of a drawn field.
     scores_in, "/scores/{contest}", "contest"
 }

@@ -15,6 +15,7 @@ mod clients;
 mod codes;
 mod faults;
 mod jury;
+mod late_tallies;
 mod losses;
 mod platform;
 mod poison;

@@ -10,6 +10,7 @@ mod live;
 mod log;
 mod misspelled;
 mod organize;
+mod recount;
 mod saved;
 mod standings;
 mod workbook;

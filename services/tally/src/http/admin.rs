@@ -16,7 +16,8 @@ use crate::{RebuildResult, TallyService};
 
 /// Verify a contest
 ///
-/// Compares ledger, log, counters and the numbers of accepted ballots. Reads the whole ledger of the contest.
+/// Compares ledger, log, counters and the numbers of accepted ballots, and checks that each tally has counted all
+/// ballots. Reads the whole ledger of the contest.
 #[utoipa::path(
     post, path = "/contests/{contest}/verify", tag = "contests", operation_id = "verify",
     params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),
@@ -43,7 +44,8 @@ pub async fn verify_contest(
 
 /// Rebuild a contest's counters
 ///
-/// Creates a new generation of counters from the whole ledger and switches to it. Can be repeated at any time.
+/// Creates a new generation of counters from the whole ledger and switches to it. Then counts the logged ballots
+/// that a tally lacks, because a version before 0.7.0 added it after them. Can be repeated at any time.
 #[utoipa::path(
     post, path = "/contests/{contest}/rebuild", tag = "contests", operation_id = "rebuild",
     params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),

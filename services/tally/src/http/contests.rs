@@ -77,6 +77,9 @@ pub struct ContestDetails {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     shared: Option<SharedAddress>,
+    /// True if `ignore_case` also makes typographic quotes and dashes equal plain ones; absent otherwise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    plain_quotes: bool,
     /// Definition with the fields in the order of its file.
     #[schema(value_type = Object)]
     definition: Box<RawValue>,
@@ -163,6 +166,7 @@ pub async fn show_contest(
         next_change: gate.next_change(&definition.open, Timestamp::now()),
         gate,
         installation: tally.0.context.records.installation_id().await?,
+        plain_quotes: definition.has_plain_quotes(),
         definition: RawValue::from_string(definition.canonical_json().to_owned()).expect("canonical JSON is JSON"),
     }))
 }
@@ -170,8 +174,8 @@ pub async fn show_contest(
 /// Audit a contest
 ///
 /// Accounts for every accepted ballot, from one snapshot of the ledger: `received` is always counted + duplicate + over
-/// limit + replaced + struck + rulings, and once `settled`, `accepted` is `received` + dead + `lost`. With several
-/// instances, it may take a second or two to prove that no ballots are in flight.
+/// limit + replaced + struck + rulings, and once `settled`, `accepted` is `received` + dead + `lost`. It is not settled
+/// while a tally counts earlier ballots. With several instances, it may take a second or two to prove that no ballots are in flight.
 #[utoipa::path(
     get, path = "/contests/{contest}/audit", tag = "contests", operation_id = "audit",
     params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),
@@ -203,6 +207,14 @@ pub(super) async fn read_audit(tally: &TallyService, contest: &CurrentContest) -
             true => audit.totals.apply_corrections(&Corrections::read(&contest.definition, &counts.counters)),
             false => audit.totals.set_aside(counts.totals.struck, counts.totals.rulings),
         }
+    }
+
+    // Other audits do not depend on the counters.
+    let catch_up = &tally.0.standings.catch_up;
+    if catch_up.may_have_gaps(contest).await.map_err(store_unavailable)? {
+        let sum = tally.0.counter_cache.read_counts(&contest.log_name()).await.map_err(store_unavailable)?;
+        let coverage = catch_up.check_counts(contest, &sum).await.map_err(store_unavailable)?;
+        audit.settled &= coverage.is_complete() && sum.counts.totals.batches == audit.totals.batches;
     }
     Ok(audit)
 }

@@ -163,6 +163,10 @@ fn parse_field_filter(
     let field = field.ok_or_else(unknown)?;
     let expected = match field.field_type {
         FieldType::Text { .. } => ExpectedValue::Text(value),
+        FieldType::Integer { .. } if field.is_duration => {
+            let invalid = || HttpError::invalid_parameter(parameter, "expected a time such as 24:43");
+            ExpectedValue::Integer(field.parse_units(&value).ok_or_else(invalid)?)
+        }
         FieldType::Integer { .. } if field.decimals > 0 => {
             let invalid = || HttpError::invalid_parameter(parameter, "expected a number with the field's decimals");
             ExpectedValue::Integer(decimal::parse(&value, field.decimals).ok_or_else(invalid)?)
@@ -193,8 +197,7 @@ fn show_ballot(definition: &Definition, row: ballots::LoggedBallot, verdict: Log
             FieldValue::Missing => serde_json::Value::Null,
             FieldValue::Text(text) => normalized(&text).into(),
             FieldValue::Integer(units) => {
-                let decimals = definition.field_position(&name).map_or(0, |field| definition.fields[field].decimals);
-                decimal::to_json(units, decimals).into()
+                definition.field_position(&name).map_or(units.into(), |field| definition.fields[field].to_json(units))
             }
         };
         (name, value)

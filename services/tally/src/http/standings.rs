@@ -177,7 +177,8 @@ impl EncodedStandings {
         if filter.around.is_some() && standings.tallies.values().all(|ranking| ranking.found.is_none()) {
             return Err(HttpError::new(StatusCode::NOT_FOUND, "no-row", "the tally has no row with this key"));
         }
-        let standings = StandingsWithHistory { standings, history: data.history.as_deref().cloned() };
+        let warning = standings.format_warnings();
+        let standings = StandingsWithHistory { standings, warning, history: data.history.as_deref().cloned() };
         let json = serde_json::to_vec(&standings).expect("standings have string keys only");
         let tag = hex::encode(&Sha256::digest(&json)[..12]);
         // serde_json writes UTF-8 on one line, as events need it.

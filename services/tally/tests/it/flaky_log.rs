@@ -179,6 +179,10 @@ impl BallotLog for FlakyLog {
         self.inner.query_log(contest, query).await
     }
 
+    async fn read_counted(&self, contest: &str, entries: &[&LedgerEntry]) -> Result<Vec<ballots::LoggedBallot>, Error> {
+        self.inner.read_counted(contest, entries).await
+    }
+
     async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<ballots::LoggedBallot>, Error> {
         self.inner.find_decided(contest, id).await
     }

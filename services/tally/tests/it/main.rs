@@ -13,6 +13,7 @@ mod http;
 mod invalid_ballots;
 mod key_limits;
 mod killed_processes;
+mod late_tallies;
 mod missing_settings;
 mod queues;
 mod quiet_contests;

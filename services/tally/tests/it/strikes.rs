@@ -20,7 +20,7 @@ on_both! {
 }
 
 impl Harness {
-    fn batch_of_strike(&self, command: &StrikeCommand) -> DeliveredBatch {
+    pub fn batch_of_strike(&self, command: &StrikeCommand) -> DeliveredBatch {
         let entry = command.to_entry(&self.contest).expect("it fits the contest");
         let mut segments = Vec::new();
         append_single_ballot(&mut segments, command.tenant(), Uuid::now_v7(), &entry);
@@ -43,7 +43,7 @@ impl Harness {
     }
 }
 
-fn strike_ballot(id: &str, undo: bool) -> StrikeCommand {
+pub fn strike_ballot(id: &str, undo: bool) -> StrikeCommand {
     StrikeCommand { ballot: Some(id.to_owned()), undo, ..StrikeCommand::default() }
 }
 

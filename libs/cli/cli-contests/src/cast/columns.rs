@@ -10,7 +10,10 @@ use contests::{
 use document::csv::normalize_name;
 use serde_json::Value;
 
-use super::Fields;
+use super::{Fields, exported::ExportColumn};
+
+/// Names that pandas and R give a column of row numbers when they read it.
+const ROW_NUMBER_NAMES: [&str; 2] = ["Unnamed: 0", "...1"];
 
 /// Column of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +22,8 @@ pub enum Column {
     Field(String),
     /// Is skipped, as the user asked.
     Ignored,
+    /// Says how a row of an export counts.
+    Export(ExportColumn),
     /// Has no name, such as the empty columns that spreadsheets add at the end.
     Unnamed,
 }
@@ -52,7 +57,7 @@ impl ExpectedColumns<'_> {
     /// Returns the decimal fields, each with the range of its whole numbers.
     pub fn list_decimal_fields(&self) -> Vec<(String, RangeInclusive<i64>)> {
         let fields = self.definition().map(|definition| definition.fields).unwrap_or_default();
-        let ranges = fields.into_iter().filter(|field| field.decimals > 0).filter_map(|field| {
+        let ranges = fields.into_iter().filter(|field| field.decimals > 0 && !field.is_duration).filter_map(|field| {
             let FieldType::Integer { min, max } = field.field_type else { return None };
             let scale = decimal::scale(field.decimals);
             Some((field.name, min / scale..=max / scale))
@@ -63,8 +68,9 @@ impl ExpectedColumns<'_> {
     /// Returns the required fields that no column holds, each between backticks.
     pub fn list_missing_fields(&self, columns: &[Column]) -> Vec<String> {
         let Some(definition) = self.definition() else { return vec![] };
+        let needs_voter = definition.voters.required && !columns.contains(&Column::Export(ExportColumn::Verdict));
         let fields = definition.fields.iter().filter(|field| !field.optional && !field.draw);
-        let required = fields.map(|field| field.name.as_str()).chain(definition.voters.required.then_some("voter"));
+        let required = fields.map(|field| field.name.as_str()).chain(needs_voter.then_some("voter"));
         let is_held = |name: &str| columns.iter().any(|column| matches!(column, Column::Field(held) if held == name));
         required.filter(|name| !is_held(name)).map(|name| format!("`{name}`")).collect()
     }
@@ -88,11 +94,11 @@ impl ColumnNames {
 
     /// Returns the column with this name, by the server's rule for the names of fields. An unknown name is kept.
     pub fn find_column(&self, name: &str) -> Column {
-        if name.is_empty() {
-            return Column::Unnamed;
-        }
         if self.ignored.contains(&normalize_name(name)) {
             return Column::Ignored;
+        }
+        if name.is_empty() {
+            return Column::Unnamed;
         }
         // `marea contest export` writes `fields.time` for a field `time`, because `time` is that of the ballot.
         if let Some(field) = name.strip_prefix("fields.").filter(|field| self.is_field(field)) {
@@ -100,6 +106,9 @@ impl ColumnNames {
         }
         let labels = self.labels.iter().map(|(name, title)| (name.as_str(), title.as_deref()));
         let found = find_label(labels, name).and_then(|position| self.labels.get(position));
+        if found.is_none() && ROW_NUMBER_NAMES.contains(&name) {
+            return Column::Ignored;
+        }
         Column::Field(found.map_or(name, |(name, _)| name).to_owned())
     }
 
@@ -115,7 +124,7 @@ impl ColumnNames {
         for (key, value) in object {
             let name = match self.find_column(&key) {
                 Column::Field(name) => name,
-                Column::Unnamed => key,
+                Column::Unnamed | Column::Export(_) => key,
                 Column::Ignored => continue,
             };
             if renamed.contains_key(&name) {

@@ -12,6 +12,7 @@ use document::{
 use self::failures::{duplicate_column, missing_heading, unknown_columns};
 use super::{
     columns::{Column, ColumnNames, ExpectedColumns},
+    exported::find_export_columns,
     text::TextFile,
     unreadable,
 };
@@ -36,6 +37,8 @@ pub struct Heading {
     pub text: Vec<u8>,
     /// Name of the column with ids, as the file spells it.
     pub id_column: Option<String>,
+    /// For each column, the separator of thousands that its cells have shown.
+    pub separators: Vec<Option<char>>,
     /// Decimal fields, each with the range of its whole numbers.
     decimal_fields: Vec<(String, RangeInclusive<i64>)>,
 }
@@ -83,6 +86,7 @@ impl Heading {
         Ok(Some(Self {
             id_column: best.find_id_column(),
             decimal_fields: expected.list_decimal_fields(),
+            separators: vec![],
             dialect: best.dialect,
             columns: best.columns,
             line_below_title: (position > 0).then_some(best.row.line),
@@ -164,13 +168,16 @@ impl HeadingCandidate {
         let text = String::from_utf8_lossy(&row.text);
         let is_known = |column: &&Column| match column {
             Column::Field(name) => !expected.are_known || expected.is_field(name),
-            Column::Ignored => true,
+            Column::Ignored | Column::Export(_) => true,
             Column::Unnamed => false,
         };
         let readings = separators.iter().map(|separator| {
             let dialect = Dialect::of_heading(&text, separator);
             let names = split_cells(&text, dialect);
-            let columns: Vec<Column> = names.iter().map(|name| expected.find_column(name)).collect();
+            let mut columns: Vec<Column> = names.iter().map(|name| expected.find_column(name)).collect();
+            if expected.are_known {
+                find_export_columns(&names, &mut columns, expected);
+            }
             let known = columns.iter().filter(is_known).count();
             (dialect, names, columns, known)
         });

@@ -3,7 +3,7 @@
 use std::io::{BufWriter, Write as _};
 
 use cli_base::{CommandResult, failure::Failure, ui::Ui};
-use contests::{Ballot, Definition, FieldValue, ballot::BallotError, decimal};
+use contests::{Ballot, Definition, FieldValue, ballot::BallotError};
 use serde_json::Value;
 
 use super::{
@@ -28,7 +28,9 @@ pub fn print_ballots(
     ui: &mut Ui,
 ) -> CommandResult {
     let mut out = BufWriter::new(ui.writer());
-    let checked = check_ballots(file, records, expected, |ballot| Ok(writeln!(out, "{}", Value::Object(ballot))?))?;
+    let checked = check_ballots(file, records, expected, |definition, ballot| {
+        Ok(writeln!(out, "{}", Value::Object(list_fields(definition, ballot)))?)
+    })?;
     out.flush()?;
     match checked {
         CheckedBallots { valid: 0, invalid: 0 } => Err(empty_file(file.path(), format)),
@@ -37,12 +39,12 @@ pub fn print_ballots(
     }
 }
 
-/// Prints the problems of invalid ballots, and passes on valid ones with the names and values of the contest.
+/// Prints the problems of invalid ballots, and passes on valid ones.
 pub fn check_ballots(
     file: &TextFile,
     mut records: Records,
     expected: &ExpectedColumns<'_>,
-    mut use_ballot: impl FnMut(Fields) -> CommandResult,
+    mut use_ballot: impl FnMut(&Definition, Ballot<'_>) -> CommandResult,
 ) -> Result<CheckedBallots, Failure> {
     let definition = expected.definition().ok_or_else(|| {
         Failure::failed("the fields of the contest are not known")
@@ -53,10 +55,11 @@ pub fn check_ballots(
     while let Some(record) = records.next().map_err(|e| unreadable(file.path(), &e))? {
         let Some(ballot) = record.ballot else { continue };
         let converted = ballot.and_then(|ballot| values::convert(expected.contest, ballot));
-        match converted.and_then(|ballot| check_ballot(&definition, ballot)) {
+        let json = converted.map(|ballot| Value::Object(ballot).to_string());
+        match json.as_deref().map_err(String::clone).and_then(|json| check_ballot(&definition, json)) {
             Ok(ballot) => {
                 checked.valid += 1;
-                use_ballot(ballot)?;
+                use_ballot(&definition, ballot)?;
             }
             Err(problem) => {
                 checked.invalid += 1;
@@ -64,13 +67,14 @@ pub fn check_ballots(
             }
         }
     }
+
+    records.export.report_skipped();
     Ok(checked)
 }
 
-fn check_ballot(definition: &Definition, ballot: Fields) -> Result<Fields, String> {
-    let json = Value::Object(ballot).to_string();
+fn check_ballot<'j>(definition: &Definition, json: &'j str) -> Result<Ballot<'j>, String> {
     match definition.parse_ballot(json.as_bytes(), None) {
-        Ok(ballot) => Ok(list_fields(definition, ballot)),
+        Ok(ballot) => Ok(ballot),
         Err(BallotError::Invalid(faults)) => {
             let faults = faults.iter().map(|fault| format!("{}: {} [{}]", fault.field, fault.message, fault.code));
             Err(faults.collect::<Vec<_>>().join("; "))
@@ -83,7 +87,7 @@ fn list_fields(definition: &Definition, ballot: Ballot<'_>) -> Fields {
     let values = definition.fields.iter().zip(ballot.values).filter_map(|(field, value)| match value {
         FieldValue::Missing => None,
         FieldValue::Text(text) => Some((field.name.clone(), text.into())),
-        FieldValue::Integer(units) => Some((field.name.clone(), decimal::to_json(units, field.decimals).into())),
+        FieldValue::Integer(units) => Some((field.name.clone(), field.to_json(units))),
     });
     let names = [("id", ballot.id), ("voter", ballot.voter)];
     values.chain(names.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?.into())))).collect()

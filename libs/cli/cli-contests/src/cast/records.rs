@@ -6,6 +6,11 @@ use std::{
 };
 
 use cli_base::{failure::Failure, report};
+use contests::{
+    decimal::parse_grouped,
+    definition::{COMMON_FIELDS, FieldType},
+    export::ExportedRow,
+};
 use document::csv::{read_row, remove_byte_order_mark, split_cells};
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Value, value::RawValue};
@@ -13,8 +18,10 @@ use serde_json::{Value, value::RawValue};
 use super::{
     Fields,
     columns::{Column, ColumnNames, ExpectedColumns},
+    exported::ExportReader,
     heading::Heading,
     text::{TextFile, TextReader},
+    thousands::NotationSurvey,
     unreadable,
 };
 use crate::options::FileFormat;
@@ -39,6 +46,8 @@ pub struct FileBallot {
 pub struct Records {
     source: Source,
     names: ColumnNames,
+    /// Reads the rows of an export.
+    pub export: ExportReader,
     /// Line read last, from 1; in a JSON array the position of the last ballot.
     line: u64,
     /// Length of the file in bytes.
@@ -63,8 +72,8 @@ impl Records {
         let mut line = 0;
         let source = match format {
             FileFormat::Csv => match Heading::read(file, &mut reader, &mut line, expected)? {
-                Some(heading) => {
-                    refuse_open_quote(file, &heading)?;
+                Some(mut heading) => {
+                    heading.separators = survey_table(file, &heading, line, expected)?;
                     Source::Table(reader, heading)
                 }
                 None => Source::Empty,
@@ -73,7 +82,8 @@ impl Records {
             FileFormat::Ndjson if !begins_with(&mut reader, b'[').map_err(failed)? => Source::Lines(reader),
             FileFormat::Ndjson | FileFormat::Json => Source::Array(read_array(reader).map_err(failed)?.into_iter()),
         };
-        Ok(Self { source, names: expected.list_names(), line, file_bytes: file.bytes })
+        let export = ExportReader::new(expected.definition().is_some_and(|definition| definition.voters.required));
+        Ok(Self { source, names: expected.list_names(), export, line, file_bytes: file.bytes })
     }
 
     /// Prints a note if a title or comments above a table's heading are skipped.
@@ -91,6 +101,11 @@ impl Records {
             _ => None,
         });
         names.collect()
+    }
+
+    /// Returns true if the first column of a table has no name, so that numbers in it are skipped.
+    pub fn has_row_numbers(&self) -> bool {
+        matches!(&self.source, Source::Table(_, heading) if heading.columns.first() == Some(&Column::Unnamed))
     }
 
     /// Returns the original text of a table's heading.
@@ -126,22 +141,34 @@ impl Records {
 
     /// Returns the next ballot.
     pub fn next(&mut self) -> io::Result<Option<FileBallot>> {
-        let parse_ballot = |json: &[u8]| Some(parse_object(json).and_then(|object| self.names.rename_keys(object)));
-        Ok(match &mut self.source {
+        let text = match &mut self.source {
             Source::Empty => None,
-            Source::Lines(reader) => read_line(reader, &mut self.line)?.map(|text| FileBallot {
-                line: self.line,
-                ballot: parse_ballot(&text),
-                text,
-            }),
-            Source::Table(reader, heading) => read_row(reader, heading.dialect, &mut self.line)?
-                .map(|row| FileBallot { line: row.line, ballot: parse_row(heading, &row.text), text: row.text }),
+            Source::Lines(reader) => read_line(reader, &mut self.line)?,
             Source::Array(items) => items.next().map(|item| {
                 self.line += 1;
-                let text = Box::<str>::from(item).into_string().into_bytes();
-                FileBallot { line: self.line, ballot: parse_ballot(&text), text }
+                Box::<str>::from(item).into_string().into_bytes()
             }),
-        })
+            Source::Table(reader, heading) => {
+                let Some(row) = read_row(reader, heading.dialect, &mut self.line)? else { return Ok(None) };
+                let ballot = match parse_row(heading, &row.text) {
+                    Some(Ok(exported)) if ExportedRow::is_row(&exported) => {
+                        self.export.read_row(exported, row.line).map(Ok)
+                    }
+                    other => other,
+                };
+                return Ok(Some(FileBallot { line: row.line, ballot, text: row.text }));
+            }
+        };
+        Ok(text.map(|text| FileBallot { line: self.line, ballot: self.parse_json(&text), text }))
+    }
+
+    fn parse_json(&mut self, json: &[u8]) -> Option<Result<Fields, String>> {
+        let object = match parse_object(json) {
+            Ok(object) if ExportedRow::is_row(&object) => self.export.read_row(object, self.line)?,
+            Ok(object) => object,
+            Err(problem) => return Some(Err(problem)),
+        };
+        Some(self.names.rename_keys(object))
     }
 }
 
@@ -198,8 +225,25 @@ fn name_cause(json: &[u8], error: &serde_json::Error) -> String {
     format!("; {cause}")
 }
 
-/// Refuses a table with a quote that is never closed: all rows after it would be read as one cell.
-fn refuse_open_quote(file: &TextFile, heading: &Heading) -> Result<(), Failure> {
+/// Returns the separator of thousands of each numeric column below the heading's line. Refuses a table with a quote
+/// that is never closed: all rows after it would be read as one cell.
+fn survey_table(
+    file: &TextFile,
+    heading: &Heading,
+    heading_line: u64,
+    expected: &ExpectedColumns<'_>,
+) -> Result<Vec<Option<char>>, Failure> {
+    let definition = expected.definition();
+    let may_be_numeric = |column: &Column| match (column, &definition) {
+        (Column::Field(name), Some(contest)) => contest
+            .field_position(name)
+            .is_some_and(|position| matches!(contest.fields[position].field_type, FieldType::Integer { .. })),
+        (Column::Field(name), None) => !COMMON_FIELDS.contains(&name.as_str()),
+        _ => false,
+    };
+    let mut surveys: Vec<_> =
+        heading.columns.iter().map(|column| may_be_numeric(column).then(NotationSurvey::default)).collect();
+
     let failed = |e: io::Error| unreadable(file.path(), &e);
     let mut reader = file.open().map_err(failed)?;
     let mut lines = 0;
@@ -211,11 +255,18 @@ fn refuse_open_quote(file: &TextFile, heading: &Heading) -> Result<(), Failure> 
             ))
             .hint("close it, or write the quote twice and the whole text in quotes"));
         }
+
+        if row.line > heading_line && surveys.iter().any(Option::is_some) {
+            let cells = split_cells(&String::from_utf8_lossy(&row.text), heading.dialect);
+            for (survey, cell) in surveys.iter_mut().zip(cells) {
+                survey.iter_mut().for_each(|survey| survey.add_cell(cell.trim()));
+            }
+        }
     }
-    Ok(())
+    Ok(surveys.iter().map(|survey| survey.as_ref()?.find_separator()).collect())
 }
 
-/// Parses a row of a table. Returns `None` for an empty row. Ignored columns do not count: spreadsheets often have
+/// Parses a row of a table, that of an export as its JSON. Returns `None` for an empty row. Ignored columns do not count: spreadsheets often have
 /// numbers or times there for rows without a ballot.
 fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
     // Joined tables repeat the heading.
@@ -224,7 +275,14 @@ fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
     }
     let cells = split_cells(&String::from_utf8_lossy(text), heading.dialect);
     let mut fields = Fields::new();
-    for (at, cell) in cells.into_iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
+    let mut exported = Fields::new();
+    for (at, mut cell) in cells.into_iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
+        if let Some(&Some(separator)) = heading.separators.get(at)
+            && parse_grouped(cell.trim(), separator).is_some()
+        {
+            cell.retain(|character| character != separator);
+        }
+
         match heading.columns.get(at) {
             Some(Column::Field(name)) if heading.may_be_thousands(name, &cell) => {
                 let advice = "write numbers without thousands separators, and decimals with the other mark";
@@ -233,12 +291,20 @@ fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
             Some(Column::Field(name)) => {
                 fields.insert(name.clone(), cell.into());
             }
+            Some(Column::Export(column)) => column.add_cell(&mut exported, cell),
             Some(Column::Ignored) => {}
+            // pandas and R save the numbers of rows there.
+            Some(Column::Unnamed) if at == 0 && cell.bytes().all(|byte| byte.is_ascii_digit()) => {}
             Some(Column::Unnamed) | None => {
                 let message = format!("cell {} has no name above it, found `{cell}` [wrong_cells]", at + 1);
                 return Some(Err(message));
             }
         }
+    }
+
+    if exported.contains_key("verdict") {
+        exported.insert("fields".to_owned(), fields.into());
+        return Some(Ok(exported));
     }
     (!fields.is_empty()).then_some(Ok(fields))
 }

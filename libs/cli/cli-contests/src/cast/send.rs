@@ -127,7 +127,11 @@ impl BallotSender {
                 self.progress.show(&self.journal.cast, records.bytes_read());
             }
         }
-        self.send_request(request).await
+        self.send_request(request).await?;
+
+        self.progress.clear();
+        records.export.report_skipped();
+        Ok(())
     }
 
     /// Skips a record that was processed before the cast was interrupted.

@@ -5,6 +5,7 @@ use cli_base::ui::format_count;
 use client::Contest;
 use contests::{
     decimal::{self, MAX_DECIMALS},
+    duration,
     spelling::join_lines,
 };
 use serde_json::Value;
@@ -30,19 +31,30 @@ pub fn convert(contest: Option<&Contest>, ballot: Fields) -> Result<Fields, Stri
 }
 
 fn convert_field(contest: Option<&Contest>, field: &str, value: Value) -> Result<Value, String> {
-    let Some(contest) = contest else { return Ok(value) };
-    match (contest.is_integer(field), find_decimals(contest, field)) {
-        (Some(true), _) => convert_number(value, 0),
-        (Some(false), Some(decimals)) => convert_number(value, decimals),
-        (Some(false), None) => Ok(convert_text(value)),
-        (None, _) => Ok(value),
+    let keys = contest.and_then(|contest| contest.more.get("definition")?.get("fields")?.get(field));
+    let Some(keys) = keys else { return Ok(value) };
+    let decimals = keys["decimals"].as_u64().and_then(|decimals| u8::try_from(decimals).ok());
+    let decimals = decimals.filter(|decimals| *decimals <= MAX_DECIMALS).unwrap_or(0);
+
+    let notation = match keys["type"].as_str() {
+        Some("integer" | "decimal") if keys["round"] == true => Notation::Rounded,
+        Some("integer" | "decimal") => Notation::Exact,
+        Some("duration") => Notation::Time,
+        Some(_) => return Ok(convert_text(value)),
+        None => return Ok(value),
+    };
+    if keys["optional"] == true && value.as_str().is_some_and(|text| decimal::is_missing_mark(text.trim())) {
+        return Ok(Value::Null);
     }
+    convert_number(value, decimals, notation)
 }
 
-/// Returns the number of decimals of a field with the type `decimal`.
-fn find_decimals(contest: &Contest, field: &str) -> Option<u8> {
-    let decimals = contest.more.get("definition")?.get("fields")?.get(field)?.get("decimals")?.as_u64()?;
-    u8::try_from(decimals).ok().filter(|decimals| *decimals <= MAX_DECIMALS)
+/// How a numeric field reads its values.
+#[derive(Clone, Copy)]
+enum Notation {
+    Exact,
+    Rounded,
+    Time,
 }
 
 /// Converts a value from the command line. Servers before 0.6.0 take no whole number in quotes.
@@ -53,7 +65,7 @@ pub fn parse_argument(contest: Option<&Contest>, field: &str, text: String) -> V
 
 /// Converts a value to a number with at most this many decimals. Empty text becomes null, because spreadsheets write
 /// empty cells that way.
-fn convert_number(value: Value, decimals: u8) -> Result<Value, String> {
+fn convert_number(value: Value, decimals: u8, notation: Notation) -> Result<Value, String> {
     let text = match &value {
         Value::String(text) => text.trim().to_owned(),
         Value::Number(number) if number.is_f64() => number.to_string(),
@@ -62,10 +74,17 @@ fn convert_number(value: Value, decimals: u8) -> Result<Value, String> {
     if text.is_empty() {
         return Ok(Value::Null);
     }
-    let number = decimal::parse_typed(&text, decimals).map(|units| Value::from(decimal::to_json(units, decimals)));
-    number.ok_or_else(|| {
-        let expected = match decimals {
-            0 => "a whole number".to_owned(),
+
+    let units = match notation {
+        Notation::Exact => decimal::parse_typed(&text, decimals),
+        Notation::Rounded => decimal::round(&text, decimals).map(|rounded| rounded.units),
+        Notation::Time => duration::parse(&text, decimals),
+    };
+    units.map(|units| Value::from(decimal::to_json(units, decimals))).ok_or_else(|| {
+        let expected = match (notation, decimals) {
+            (Notation::Time, _) => format!("a time such as 24:43, with at most {}", format_count(decimals, "decimal")),
+            (Notation::Rounded, _) => "a number".to_owned(),
+            (Notation::Exact, 0) => "a whole number".to_owned(),
             _ => format!("a number with at most {}", format_count(decimals, "decimal")),
         };
         let is_grouped = value.is_string() && decimal::has_thousands_separators(&text);

@@ -143,11 +143,14 @@ fn format_number(number: f64) -> String {
     format!("{number:.14e}").parse::<f64>().unwrap_or(number).to_string()
 }
 
-/// Formats a date as `2026-03-02`, with the time unless it is midnight, and a time or a duration as `9:05:00`.
+/// Formats a date as `2026-03-02`, with the time unless it is midnight, and a time or a duration as `9:05:00`
+/// or `0:00:58.31`.
 fn format_time(time: &ExcelDateTime) -> String {
     if time.is_duration() || time.as_f64() < 1.0 {
-        let seconds = (time.as_f64() * SECONDS_PER_DAY).round();
-        return format!("{}:{:02}:{:02}", (seconds / 3600.0).trunc(), (seconds / 60.0).trunc() % 60.0, seconds % 60.0);
+        let milliseconds = (time.as_f64() * SECONDS_PER_DAY * 1_000.0).round() as i64;
+        let (seconds, fraction) = (milliseconds / 1_000, format!(".{:03}", milliseconds.abs() % 1_000));
+        let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
+        return format!("{}:{:02}:{:02}{fraction}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
     }
     match time.to_ymd_hms_milli() {
         (year, month, day, 0, 0, 0, _) => format!("{year:04}-{month:02}-{day:02}"),

@@ -4,7 +4,7 @@ use cli_base::{
     CommandResult,
     failure::Failure,
     table::Table,
-    ui::{Tone, Ui, escape_controls},
+    ui::{Tone, Ui, escape_controls, format_count},
 };
 use client::{Client, CounterDifference, VerifyResult};
 use serde_json::{Map, Value, json};
@@ -25,6 +25,10 @@ pub async fn verify(client: &Client, contest: &str, ui: &mut Ui) -> CommandResul
     if result.lost > 0 && !result.loss_accepted {
         return Err(loss::explain_loss(contest, result.lost));
     }
+    if result.moving && !result.gaps.is_empty() {
+        return Err(Failure::failed("earlier ballots are still being counted for a tally that was added later")
+            .hint(format_args!("see the progress with `{{marea}} contest standings {contest} --tally NAME`")));
+    }
     if result.moving {
         return Err(Failure::failed(
             "some ballots may not be counted completely yet, which may explain the differences",
@@ -44,6 +48,11 @@ fn explain_difference(contest: &str, result: &VerifyResult) -> Failure {
     if log_differs("counted", *logged) || log_differs("over_limit", *logged_over_limit) {
         return Failure::failed("the log and the ledger do not agree")
             .hint("do not rebuild the counters; follow docs/runbooks/audit-does-not-settle.md");
+    }
+    if !result.gaps.is_empty() {
+        return Failure::failed("a tally or a limit was added after the first ballots, and lacks them").hint(format_args!(
+            "`{{marea}} contest rebuild {contest}` counts them, or marks the ranking as incomplete; the result may change"
+        ));
     }
     Failure::failed("the counters and the ledger do not agree")
         .hint(format_args!("rebuild the counters with `{{marea}} contest rebuild {contest}`"))
@@ -68,6 +77,13 @@ fn print_comparison(contest: &str, result: &VerifyResult, ui: &mut Ui) -> Comman
     table.print(ui)?;
     let VerifyResult { logged, logged_over_limit, .. } = result;
     ui.print_line(format_args!("log: {logged} counted, {logged_over_limit} over limit"))?;
+    for (tally, ballots) in &result.gaps {
+        ui.print_line(format_args!(
+            "the tally {} lacks {}",
+            escape_controls(tally),
+            format_count(*ballots, "earlier ballot")
+        ))?;
+    }
     if result.loss_accepted {
         ui.print_line(loss::describe_accepted_loss(result.lost))?;
     }

@@ -102,6 +102,7 @@ fn build_summary_panel(definition: &Definition) -> Value {
         PanelColumn::new("totals.counted", &format!("Counted {}", definition.kind), "number"),
         PanelColumn::new("state", "State", "string"),
         PanelColumn::new("final", "Final", "string"),
+        PanelColumn::new("warning", "Warning", "string"),
     ];
     let mut panel = build_panel(&format!("/contests/{}/standings?top=1", definition.name), "", &columns);
     panel["id"] = json!(1);
@@ -119,7 +120,8 @@ fn build_summary_panel(definition: &Definition) -> Value {
 
 /// Returns a bar chart if the longest bar is the winner's, and has one label. Otherwise returns a table with places.
 fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
-    let is_chart = tally.by.len() == 1 && tally.then.is_empty() && tally.order.is_descending();
+    let is_plain = tally.then.is_empty() && tally.min_ballots.is_none() && !has_times(definition, tally);
+    let is_chart = tally.by.len() == 1 && is_plain && tally.order.is_descending();
     let mut columns = Vec::new();
     if !is_chart {
         // The ballots without any key have the rank 0.
@@ -130,9 +132,9 @@ fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
         let column = PanelColumn::new(&format!("key.{part}"), &definition.fields[*field].caption(), "string");
         columns.push(PanelColumn { mappings: map_colors(definition, *field).filter(|_| is_chart), ..column });
     }
-    columns.push(build_value_column(definition, tally, "value", &definition.caption_values(tally)));
+    columns.push(build_value_column(definition, tally, "", &definition.caption_values(tally)));
     for (position, later) in definition.list_tie_breakers(tally).enumerate() {
-        columns.push(build_value_column(definition, later, &format!("then.{position}.value"), &later.caption()));
+        columns.push(build_value_column(definition, later, &format!("then.{position}."), &later.caption()));
     }
     let url = format!("/contests/{}/standings?tally={}&top={MAX_PANEL_ROWS}", definition.name, tally.name);
     // The plugin tries GJSON before JSONata, so only GJSON is safe.
@@ -163,10 +165,19 @@ fn map_colors(definition: &Definition, field: usize) -> Option<Value> {
     (!values.is_empty()).then(|| Value::Object(values.iter().map(color).collect()))
 }
 
-fn build_value_column(definition: &Definition, tally: &Tally, selector: &str, heading: &str) -> PanelColumn {
+fn has_times(definition: &Definition, tally: &Tally) -> bool {
+    tally.measure.field().is_some_and(|field| definition.fields[field].is_duration)
+}
+
+/// `prefix` begins the path of the value in a row.
+fn build_value_column(definition: &Definition, tally: &Tally, prefix: &str, heading: &str) -> PanelColumn {
+    if has_times(definition, tally) {
+        return PanelColumn::new(&format!("{prefix}text"), heading, "string");
+    }
+
     let more_decimals = if matches!(tally.measure, Measure::Average(_)) { AVERAGE_DECIMALS } else { 0 };
     let decimals = tally.measure.field().map_or(0, |field| definition.fields[field].decimals) + more_decimals;
-    PanelColumn { decimals, ..PanelColumn::new(selector, heading, "number") }
+    PanelColumn { decimals, ..PanelColumn::new(&format!("{prefix}value"), heading, "number") }
 }
 
 /// The plugin sorts columns by name and merges those with equal names. A panel has at most ten.

@@ -85,7 +85,8 @@ pub async fn forget(client: &Client, name: &str, typed: &str, ui: &mut Ui) -> Co
             "a secret vote stores no names, and devices and codes only as digests; to remove those, delete the contest"
                 .to_owned()
         } else {
-            "check the spelling. If `retention` has deleted the ballots, the name is gone now".to_owned()
+            "check the spelling of the voter, or of the text in a hidden field. If `retention` has deleted the ballots, the \
+             name is gone now".to_owned()
         };
         return Err(
             Failure::failed(escape_controls(&format!("the log of {name} has no ballot of `{typed}`"))).hint(hint)
@@ -121,7 +122,7 @@ fn describe_forgotten(
     ForgottenVoter { logged, erased_fields, counted_fields }: &ForgottenVoter,
 ) -> String {
     let entries = format_phrase(*logged, "entry", "entries");
-    let mut lines = vec![format!("replaced the name by a random one in {entries} of the log of {contest}")];
+    let mut lines = vec![format!("forgot the person in {entries} of the log of {contest}")];
     if !erased_fields.is_empty() {
         lines.push(format!("erased the hidden fields: {}", erased_fields.join(", ")));
     }

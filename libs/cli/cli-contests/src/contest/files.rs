@@ -9,6 +9,8 @@ use std::{
 use cli_base::{
     CommandResult,
     failure::Failure,
+    options::OutputFormat,
+    report,
     shell::quote_path,
     ui::{Ui, format_count},
 };
@@ -39,8 +41,10 @@ pub fn init(options: &InitOptions, ui: &mut Ui) -> CommandResult {
     if name == RESERVED_NAME {
         return Err(Failure::usage(format!("`{name}` is reserved for Marea itself")).hint("choose another name"));
     }
-    let text = match (&options.from, options.kind) {
-        (Some(ballots), _) => fit_contest(ballots, options)?,
+
+    let fitted = options.from.as_deref().map(|ballots| fit_contest(ballots, options)).transpose()?;
+    let text = match (&fitted, options.kind) {
+        (Some(fitted), _) => fitted.text.clone(),
         (None, _) if options.reading != ReadingOptions::default() => {
             return Err(Failure::usage("--format, --sheet, --encoding and --ignore-column need --from FILE"));
         }
@@ -48,22 +52,37 @@ pub fn init(options: &InitOptions, ui: &mut Ui) -> CommandResult {
         (None, KindName::Scores) => fill_template(SCORES_TEMPLATE, name),
     };
     if options.print {
+        // Only the file goes to stdout.
+        if let Some(fitted) = &fitted {
+            report!("{}", fitted.describe_ranking());
+            fitted.create_table().report(ui);
+        }
         return Ok(ui.print_text(&text)?);
     }
+
     let path = format!("{name}.yaml");
     let written =
         OpenOptions::new().write(true).create_new(true).open(&path).and_then(|mut f| f.write_all(text.as_bytes()));
     match written {
         Ok(()) => {
+            let mut result = json!({ "files": [path] });
+            if let Some(fitted) = &fitted {
+                result["ranking"] = json!(fitted.ranking);
+                if matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
+                    ui.print_line(fitted.describe_ranking())?;
+                    fitted.create_table().print(ui)?;
+                }
+            }
+
             let sentence = match options.from {
                 Some(_) => format!("wrote {path}; create the contest with `{} contest apply {path}`", ui.program),
                 None => format!("wrote {path}; check it with `{} contest check {path}`", ui.program),
             };
-            Ok(ui.print_result(&json!({ "files": [path] }), &path, sentence)?)
+            Ok(ui.print_result(&result, &path, sentence)?)
         }
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             Err(Failure::usage(format!("{path} exists already"))
-                .hint("choose another name, or print the file: --print"))
+                .hint("remove it, choose another name, or print the file: --print"))
         }
         Err(error) => Err(Failure::failed(format!("cannot write {path}: {error}"))),
     }

@@ -3,11 +3,11 @@
 pub(super) mod pages;
 mod printer;
 
-use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, options::OutputFormat, ui::Ui};
+use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, options::OutputFormat, report, ui::Ui};
 use client::{Client, ROUND_PARAMETER, name_field_filter};
 use contests::{
     Definition, Round,
-    export::{BallotTable, CsvWriter},
+    export::{BallotTable, CURRENT, CsvWriter, ExportCheck, REMOVED},
 };
 use document::csv::csv_line;
 use pages::Pages;
@@ -15,7 +15,10 @@ use printer::Printer;
 use serde_json::{Map, Value, json};
 
 use super::csv::{check_escape_option, warn_about_formulas};
-use crate::options::{BallotLogOptions, ExportOptions, FileFormat};
+use crate::{
+    cast::exported::REMOVED_COLUMN,
+    options::{BallotLogOptions, ExportOptions, FileFormat},
+};
 
 /// Parameters of the log that select ballots by their origin.
 const REVEALING_FILTERS: [&str; 5] = ["id", "voter", "since", "until", "cursor"];
@@ -32,7 +35,9 @@ pub async fn log(client: &Client, options: &BallotLogOptions, ui: &mut Ui) -> Co
     let filters = list_filters(options, definition.as_ref());
     let mut pages = Pages::new(client, &options.contest, filters, options.limit(), is_secret);
     if options.output.is_csv() {
-        let Some(definition) = &definition else { return print_csv(pages, None, options.escape_formulas, ui).await };
+        let Some(definition) = &definition else {
+            return print_csv(&mut pages, None, options.escape_formulas, ui).await;
+        };
         return print_ballot_table(pages, definition, options.escape_formulas, ui).await;
     }
     let mut printer = new_printer(definition.as_ref());
@@ -94,20 +99,48 @@ pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> Co
     let definition = read_definition(client, &options.contest).await?;
     let is_secret = definition.as_ref().is_some_and(Definition::is_secret);
     let mut pages = Pages::new(client, &options.contest, select_round(options.round), usize::MAX, is_secret);
+    pages.check = definition.as_ref().map(ExportCheck::new);
+
     match options.format {
-        FileFormat::Csv => print_csv(pages, definition.as_ref().map(shown_columns), options.escape_formulas, ui).await,
-        FileFormat::Json => print_array(pages, ui).await,
+        FileFormat::Csv => {
+            print_csv(&mut pages, definition.as_ref().map(exported_columns), options.escape_formulas, ui).await?;
+        }
+        FileFormat::Json => print_array(&mut pages, ui).await?,
         FileFormat::Ndjson => {
             while let Some(ballots) = pages.read_next().await? {
                 ballots.iter().try_for_each(|ballot| ui.print_line(json!(ballot)))?;
             }
-            Ok(())
         }
     }
+
+    if let Some(check) = &pages.check {
+        let round = options.round.map(|round| round.to_string());
+        let mut query = vec![("top", "1")];
+        query.extend(round.as_deref().map(|round| ("round", round)));
+        // The log does not need the counters, so an export must work without them.
+        let standings = client.standings(&options.contest, &query).await.ok();
+        for obstacle in check.list_obstacles(standings.as_ref()) {
+            report!("warning: a copy of the contest may not get the same standings from this export: {obstacle}");
+        }
+    }
+    Ok(())
+}
+
+/// Returns the columns of an export. Renames and removals add some.
+fn exported_columns(definition: &Definition) -> Vec<String> {
+    let mut columns = shown_columns(definition);
+    let shown = definition.fields.iter().filter(|field| definition.shows_field(&field.name));
+    for field in shown.clone().filter(|field| field.has_edits()) {
+        columns.push(format!("{CURRENT}.{}", field.name));
+    }
+    if shown.clone().any(|field| !field.removed.is_empty()) {
+        columns.push(REMOVED_COLUMN.to_owned());
+    }
+    columns
 }
 
 /// Prints ballots as one JSON array.
-async fn print_array(mut pages: Pages<'_>, ui: &mut Ui) -> CommandResult {
+async fn print_array(pages: &mut Pages<'_>, ui: &mut Ui) -> CommandResult {
     let mut separator = "[";
     while let Some(ballots) = pages.read_next().await? {
         for ballot in ballots {
@@ -149,7 +182,7 @@ fn shown_columns(definition: &Definition) -> Vec<String> {
 /// Prints ballots as CSV, with their values as they were cast. If the columns are unknown, those of the first page are
 /// used for all.
 async fn print_csv(
-    mut pages: Pages<'_>,
+    pages: &mut Pages<'_>,
     mut known: Option<Vec<String>>,
     escapes_formulas: bool,
     ui: &mut Ui,
@@ -190,6 +223,12 @@ fn flatten_ballot(ballot: &Map<String, Value>) -> Vec<(String, String)> {
     let mut row = Vec::new();
     for (key, value) in ballot {
         match value {
+            Value::Object(inner) if key == CURRENT => {
+                row.extend(inner.iter().map(|(field, value)| (format!("{CURRENT}.{field}"), format_value(value))));
+            }
+            Value::Array(fields) if key == REMOVED => {
+                row.push((REMOVED_COLUMN.to_owned(), fields.iter().map(format_value).collect::<Vec<_>>().join(" ")));
+            }
             Value::Object(inner) => {
                 row.extend(inner.iter().map(|(key, value)| (field_column(key), format_value(value))))
             }

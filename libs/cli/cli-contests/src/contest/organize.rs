@@ -1,27 +1,31 @@
 //! `contest create`, `apply`, `copy` and `withdraw`: change contests on a server.
 
-use std::slice;
+use std::{slice, time::Duration};
 
 use cli_base::{
     CommandResult,
     failure::Failure,
     options::OutputFormat,
     report,
-    ui::{Ui, escape_controls},
+    ui::{Ui, escape_controls, format_count},
 };
 use cli_platform::{check::print_verdict, sources::Sources};
 use cli_runs::problems::format_problem;
 use client::{Client, ContestSource, Error, PutContestOptions, StoredContest};
-use contests::{Definition, definition::VoterProof, templates::Template};
+use contests::{Definition, catch_up::RankingGaps, definition::VoterProof, standings::Ranking, templates::Template};
 use serde::Serialize;
 use serde_json::json;
 use task_model::Problem;
+use tokio::time::timeout;
 
 use super::addresses::PublicPages;
 use crate::{
     options::{ApplyContestOptions, CopyOptions, CreateContestOptions},
     requests::{check_answer, contest_failure},
 };
+
+/// Time for which `apply` waits for the standings.
+const STANDINGS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Result of storing a contest, as JSON and YAML show it.
 #[derive(Serialize)]
@@ -79,12 +83,36 @@ pub async fn apply(client: &Client, options: &ApplyContestOptions, ui: &mut Ui) 
     match client.put_contest(&definition.name, ContestSource::File(&file.content), put_options).await {
         Ok(mut stored) => {
             stored.warnings = locate(stored.warnings);
-            print_stored(client, &stored, &definition, options.dry_run, ui).await
+            print_stored(client, &stored, &definition, options.dry_run, ui).await?;
+            if !stored.created && !options.dry_run {
+                report_gaps(client, &stored, ui).await;
+            }
+            Ok(())
         }
         Err(Error::Refused(refusal)) if refusal.body.errors.iter().any(Problem::is_error) => {
             refuse_file(locate(refusal.body.errors.clone()), ui)
         }
         Err(error) => Err(contest_failure(client, &definition.name, error).await),
+    }
+}
+
+/// Reports the rankings that lack earlier ballots. Only the standings know those of all earlier revisions.
+async fn report_gaps(client: &Client, stored: &StoredContest, ui: &Ui) {
+    let name = &stored.contest;
+    // The contest is stored, so a failure here is none of the command.
+    let Ok(Ok(standings)) = timeout(STANDINGS_TIMEOUT, client.standings(name, &[("top", "1")])).await else { return };
+
+    for (tally, Ranking { gaps, .. }) in &standings.tallies {
+        if let Some(progress) = gaps.catching_up {
+            let ballots = format_count(progress.total, "earlier ballot");
+            let command = format!("{} contest standings {name} --tally {tally}", ui.program);
+            report!("note: `{tally}` is counting {ballots}; `{command}` shows the progress");
+        }
+        if stored.warnings.iter().all(|warning| warning.code != "left_out") {
+            for gap in (RankingGaps { catching_up: None, ..*gaps }).describe() {
+                report!("warning: in `{tally}`, {gap}");
+            }
+        }
     }
 }
 

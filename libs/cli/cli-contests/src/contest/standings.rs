@@ -124,6 +124,7 @@ fn print_standings(
         return print_csv(ranking, options.escape_formulas, ui);
     }
     if ui.format == OutputFormat::Name {
+        report_warnings(ranking);
         return Ok(ranking.rows.iter().try_for_each(|row| ui.print_line(escape_controls(&row.key.join(" "))))?);
     }
     let (heading, heading_width) = format_heading(&standings, tally, options.round.is_some(), ui);
@@ -131,8 +132,9 @@ fn print_standings(
     let mut table = ranking_table(ranking, tally);
     let mut removed = 0;
     if let Some(ScreenSize { columns, lines }) = size {
-        // Besides the table, there are the heading, up to two notes, and the line of the cursor.
-        let others = heading_width.div_ceil(columns) + usize::from(ranking.others.is_some()) + 2;
+        // Besides the table, there are the heading, the remarks, a note, and the line of the cursor.
+        let remarks: usize = list_remarks(ranking).iter().map(|(_, text)| text.width().div_ceil(columns)).sum();
+        let others = heading_width.div_ceil(columns) + remarks + 2;
         removed = table.shorten(lines.saturating_sub(others), columns);
     }
     table.print(ui)?;
@@ -143,8 +145,24 @@ fn print_csv(ranking: &Ranking, escapes_formulas: bool, ui: &mut Ui) -> CommandR
     let mut writer = CsvWriter::new(escapes_formulas);
     ui.print_text(&writer.format_ranking(ranking))?;
     warn_about_formulas(&writer, escapes_formulas);
-    describe_others(ranking).into_iter().for_each(|others| report!("note: the table lacks {others}"));
+    report_warnings(ranking);
     Ok(())
+}
+
+fn report_warnings(ranking: &Ranking) {
+    for warning in ranking.list_warnings() {
+        report!("warning: {warning}");
+    }
+}
+
+/// Returns the lines below a table that say what its numbers do not show.
+fn list_remarks(ranking: &Ranking) -> Vec<(Tone, String)> {
+    let mut remarks = Vec::new();
+    if let Some(scores) = ranking.min_ballots {
+        remarks.push((Tone::Dim, format!("a place needs {}", format_count(scores, "score"))));
+    }
+    remarks.extend(ranking.list_warnings().into_iter().map(|warning| (Tone::Busy, format!("warning: {warning}"))));
+    remarks
 }
 
 /// Returns the heading, and the number of terminal columns that it takes. Color codes take none.
@@ -177,7 +195,7 @@ fn format_heading(standings: &Standings, tally: &str, asks_for_round: bool, ui: 
     (fill_in(&ui.paint(tone, state)), fill_in(state).width())
 }
 
-fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
+pub(super) fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
     let mut titles = vec!["RANK".to_owned()];
     titles.extend(ranking.by.iter().map(|field| field.to_uppercase()));
     let names_tally = !ranking.then.is_empty() && ranking.order.is_descending();
@@ -210,7 +228,7 @@ fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
 }
 
 /// Returns the heading of a ranking's values, such as `average of stars`.
-fn describe_values(ranking: &Ranking) -> String {
+pub(super) fn describe_values(ranking: &Ranking) -> String {
     let values = match &ranking.kind {
         RankingKind::Count => "count".to_owned(),
         RankingKind::Sum(field) => format!("sum of {field}"),
@@ -219,16 +237,6 @@ fn describe_values(ranking: &Ranking) -> String {
         RankingKind::Best(field) => format!("best of {field}"),
     };
     if ranking.order.is_descending() { values } else { values + " (lowest wins)" }
-}
-
-/// Describes the ballots that have no row, because the tally has reached its limit.
-fn describe_others(ranking: &Ranking) -> Option<String> {
-    let others = ranking.find_others()?;
-    let amount = match ranking.kind {
-        RankingKind::Count | RankingKind::Sum(_) => others.format(),
-        RankingKind::Average { .. } | RankingKind::Best(_) => format_count(others.units, "ballot"),
-    };
-    Some(format!("{amount} in rows beyond the limit `max_keys`"))
 }
 
 /// Prints how many rows are not shown. `removed` is the number of rows that did not fit on the terminal.
@@ -243,8 +251,8 @@ fn print_notes(ranking: &Ranking, removed: usize, ui: &mut Ui) -> CommandResult 
     if let Some(note) = note {
         ui.print_line(ui.paint(Tone::Dim, note))?;
     }
-    if let Some(others) = describe_others(ranking) {
-        ui.print_line(ui.paint(Tone::Dim, format_args!("and {others}")))?;
+    for (tone, remark) in list_remarks(ranking) {
+        ui.print_line(ui.paint(tone, remark))?;
     }
     Ok(())
 }

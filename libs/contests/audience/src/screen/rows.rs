@@ -2,6 +2,7 @@
 
 use contests::{
     Definition, Standings,
+    catch_up::Progress,
     chart::BarScale,
     definition::Tally,
     standings::{Ranking, RankingKind, RankingRow, RowValue},
@@ -35,6 +36,8 @@ pub(super) struct Board {
     pub(super) omitted: usize,
     /// What the values are.
     pub(super) notes: Vec<String>,
+    /// Why the ranking may differ from a recount.
+    pub(super) warnings: Vec<String>,
 }
 
 impl Board {
@@ -49,6 +52,7 @@ impl Board {
                 rows: definition.list_choices(tally).into_iter().map(name).collect(),
                 omitted: 0,
                 notes: vec![],
+                warnings: vec![],
             };
         };
         let shown = &ranking.rows[..ranking.rows.len().min(definition.count_screen_rows())];
@@ -88,13 +92,33 @@ impl Board {
         let notes = [
             tally.title.clone().filter(|_| tally.then.is_empty()),
             (!tally.order.is_descending()).then(|| texts.lowest_wins.clone()),
+            tally.min_ballots.map(|count| texts.min_scores.replace("{count}", &count.to_string())),
         ];
         Self {
             rows: shown.iter().map(to_row).collect(),
             omitted: ranking.total.saturating_sub(shown.len()),
             notes: notes.into_iter().flatten().collect(),
+            warnings: list_warnings(ranking, texts),
         }
     }
+}
+
+/// Returns [`Ranking::list_warnings`] in the audience's language.
+fn list_warnings(ranking: &Ranking, texts: &Texts) -> Vec<String> {
+    let gaps = ranking.gaps;
+    let mut warnings = Vec::new();
+    if let Some(Progress { done, total }) = gaps.catching_up {
+        warnings.push(texts.catching_up.replace("{done}", &done.to_string()).replace("{total}", &total.to_string()));
+    }
+    for (text, count) in [(&texts.left_out, gaps.left_out), (&texts.other_limit, gaps.other_limit)] {
+        if count > 0 {
+            warnings.push(text.replace("{count}", &count.to_string()));
+        }
+    }
+    if ranking.others.is_some() || gaps.has_cut_ties {
+        warnings.push(texts.cut_rows.clone());
+    }
+    warnings
 }
 
 /// Returns the count that is 100 %: the sum of the rows. If a ballot may be in several rows or some rows are missing,

@@ -75,8 +75,7 @@ fn find_batches(db: &Connection, contest: &str, voter: &Forgetting) -> rusqlite:
 
 /// Returns the keys of the ballots that name the voter.
 fn list_keys(batch: &Batch<'_>, voter: &Forgetting) -> Vec<Vec<u8>> {
-    let own =
-        batch.ballots.iter().filter(|one| one.voter.and_then(|name| voter.find_pseudonym(one.tenant, name)).is_some());
+    let own = batch.ballots.iter().filter(|one| voter.concerns(batch, one.tenant, one.voter, batch.values(one)));
     own.map(|ballot| key::encode_key(ballot.tenant, &ballot.id)).collect()
 }
 

@@ -3,6 +3,7 @@
 use contests::{BallotId, BallotVerdict, Batch};
 use jiff::Timestamp;
 use rusqlite::{Connection, OptionalExtension, Transaction, params, types::Type};
+use uuid::Uuid;
 
 use super::{
     find_contest,
@@ -107,6 +108,23 @@ fn add_ballots(
         page.rows.push(LoggedBallot::from_batch(batch, ballot, verdict));
     }
     None
+}
+
+pub(super) fn read_counted(db: &Connection, batches: &[Uuid]) -> rusqlite::Result<Vec<LoggedBallot>> {
+    let mut select = db.prepare_cached("SELECT body, verdicts FROM log WHERE batch = ?1")?;
+    let mut counted = Vec::new();
+    for id in batches {
+        let mut rows = select.query([id.as_bytes()])?;
+        let Some(row) = rows.next()? else { continue };
+        let batch = decode_batch(row.get_ref(0)?.as_blob()?)?;
+        for (ballot, code) in batch.ballots.iter().zip(row.get_ref(1)?.as_blob()?) {
+            if verdict_from_code(*code) == BallotVerdict::Counted {
+                let row = LoggedBallot::from_batch(&batch, ballot, BallotVerdict::Counted);
+                counted.push(LoggedBallot { voter: None, ..row });
+            }
+        }
+    }
+    Ok(counted)
 }
 
 /// Finds the batches with ballots of this id, at most one per tenant. Skips through the keys from tenant to tenant.

@@ -90,7 +90,10 @@ pub(super) fn forget_voter<'a>(
     Box::pin(async move {
         let ballots = &store.collections().ballots;
         let names: Vec<&String> = voter.pseudonyms.keys().collect();
-        let mut rows = ballots.find(doc! { "contest": contest, "voter": { "$in": names } }).await?;
+        let mut wanted = vec![doc! { "voter": { "$in": names } }];
+        // Only this side can compare texts in all their spellings.
+        wanted.extend(voter.searched_fields.iter().map(|name| doc! { format!("fields.{name}"): { "$exists": true } }));
+        let mut rows = ballots.find(doc! { "contest": contest, "$or": wanted }).await?;
         let mut forgotten = 0;
         while let Some(row) = rows.try_next().await? {
             if let Some(change) = describe_change(&row, voter)? {
@@ -111,17 +114,29 @@ pub(super) fn forget_voter<'a>(
 
 /// Returns the update of a ballot's document; `None` if it is not the voter's.
 fn describe_change(row: &Document, voter: &Forgetting) -> Result<Option<Document>, Error> {
-    let text = |field| row.get_str(field).map_err(|_| invalid_field(field));
-    let Some(pseudonym) = voter.find_pseudonym(text("caller")?, text("voter")?) else { return Ok(None) };
-    let mut fields = row.get_document("fields").map_err(|_| invalid_field("fields"))?.clone();
+    let tenant = row.get_str("caller").map_err(|_| invalid_field("caller"))?;
+    let pseudonym = row.get_str("voter").ok().and_then(|name| voter.find_pseudonym(tenant, name));
+    let fields = row.get_document("fields").map_err(|_| invalid_field("fields"))?;
+    let is_named = fields.iter().any(|(name, value)| value.as_str().is_some_and(|text| voter.is_named_by(name, text)));
+    if pseudonym.is_none() && !is_named {
+        return Ok(None);
+    }
+
+    let mut fields = fields.clone();
     for name in &voter.erased_fields {
         fields.remove(name);
     }
-    if voter.renames_judge && fields.get_str(JUDGE_FIELD).is_ok() {
-        fields.insert(JUDGE_FIELD, pseudonym);
-    }
+
     // The digest would confirm a guess of the name.
-    Ok(Some(doc! { "$set": { "voter": pseudonym, "fields": fields, "digest": 0_i64 } }))
+    let mut changes = doc! { "digest": 0_i64 };
+    if let Some(pseudonym) = pseudonym {
+        changes.insert("voter", pseudonym);
+        if voter.renames_judge && fields.get_str(JUDGE_FIELD).is_ok() {
+            fields.insert(JUDGE_FIELD, pseudonym);
+        }
+    }
+    changes.insert("fields", fields);
+    Ok(Some(doc! { "$set": changes }))
 }
 
 pub(super) async fn replace_increments(store: &Store, entry: &LedgerEntry) -> Result<(), Error> {

@@ -1,13 +1,14 @@
 //! Queries of the ballot log.
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
-use contests::{FieldValue, definition::ExpectedValue, spelling::stored_spellings};
+use contests::{FieldValue, LedgerEntry, definition::ExpectedValue, spelling::stored_spellings};
 use futures::{TryStreamExt, future::BoxFuture};
 use jiff::Timestamp;
-use mongodb::bson::{Bson, DateTime, Document, doc};
+use mongodb::bson::{Bson, DateTime, Document, RawBsonRef, RawDocument, doc};
 use sha2::{Digest, Sha256};
+use uuid::Uuid;
 
-use super::{MAX_COMMAND_DOCUMENTS, OPERATION_TIMEOUT, Store, fields, invalid_field, to_date};
+use super::{MAX_COMMAND_DOCUMENTS, OPERATION_TIMEOUT, Store, fields, invalid_field, to_binary, to_date};
 use crate::{BallotCounts, Error, LogPage, LogQuery, LoggedBallot};
 
 /// Time that the server has to delete expired ballots through its index on `ends`, in milliseconds. It usually takes a
@@ -52,6 +53,54 @@ pub(super) fn query_log<'a>(
             page.rows.push(read_row(&document)?);
         }
         Ok(page)
+    })
+}
+
+/// Finds the ballots by their time, which has an index and is that of their batch.
+pub(super) fn read_counted<'a>(
+    store: &'a Store,
+    contest: &'a str,
+    entries: &'a [&LedgerEntry],
+) -> BoxFuture<'a, Result<Vec<LoggedBallot>, Error>> {
+    Box::pin(async move {
+        let times: Vec<DateTime> = entries.iter().map(|entry| to_date(entry.time)).collect();
+        let batches: Vec<_> = entries.iter().map(|entry| to_binary(entry.batch)).collect();
+        let wanted = doc! {
+            "contest": contest, "time": { "$in": times }, "batch": { "$in": batches }, "over_limit": { "$exists": false },
+        };
+        let shown = doc! { "_id": 0, "id": 1, "caller": 1, "time": 1, "batch": 1, "fields": 1 };
+        let mut rows = store.collections().ballots.find(wanted).projection(shown).await?;
+
+        let mut counted = Vec::new();
+        while rows.advance().await? {
+            counted.push(read_raw_row(rows.current()).ok_or_else(|| invalid_field("fields"))?);
+        }
+        Ok(counted)
+    })
+}
+
+/// Reads a counted row without building a [`Document`], which would take most of the time.
+fn read_raw_row(row: &RawDocument) -> Option<LoggedBallot> {
+    let mut values = Vec::new();
+    for field in row.get_document("fields").ok()? {
+        let (name, value) = field.ok()?;
+        let value = match value {
+            RawBsonRef::String(text) => FieldValue::Text(text.to_owned().into()),
+            RawBsonRef::Int64(number) => FieldValue::Integer(number),
+            RawBsonRef::Int32(number) => FieldValue::Integer(number.into()),
+            _ => continue,
+        };
+        values.push((name.as_str().to_owned(), value));
+    }
+
+    Some(LoggedBallot {
+        id: row.get_str("id").ok()?.to_owned(),
+        tenant: row.get_str("caller").ok()?.to_owned(),
+        voter: None,
+        time: Timestamp::from_millisecond(row.get_datetime("time").ok()?.timestamp_millis()).ok()?,
+        batch: Uuid::from_slice(row.get_binary("batch").ok()?.bytes).ok()?,
+        counted: true,
+        values,
     })
 }
 

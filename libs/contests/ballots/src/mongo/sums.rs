@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use contests::{audit::ProducerSummary, standings::Totals};
+use contests::{audit::ProducerSummary, catch_up::SUPPLEMENT_PRODUCER, standings::Totals};
 use futures::{StreamExt, TryStreamExt, stream};
 use jiff::Timestamp;
 use mongodb::bson::{Document, doc};
@@ -170,6 +170,14 @@ async fn sum_producer(
     contest: &str,
     producer: Uuid,
 ) -> Result<Option<SummedProducer>, Error> {
+    if producer == SUPPLEMENT_PRODUCER {
+        // Supplements have no ballots, so the index knows all that matters.
+        let supplements = doc! { "contest": contest, "producer": to_binary(producer) };
+        let entries = store.collections().ledger.count_documents(supplements).await?;
+        let summary = ProducerSummary { producer, entries, ..ProducerSummary::default() };
+        return Ok(Some(SummedProducer { summary, totals: Totals { batches: entries, ..Totals::default() } }));
+    }
+
     let all = sum_all_entries(store, cache, contest, producer).await?;
     if all.totals.batches == 0 {
         return Ok(None);

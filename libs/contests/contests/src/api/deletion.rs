@@ -38,14 +38,14 @@ pub struct DeletionProgress {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ForgetCommand {
-    /// The voter, as in the log or as sent with the ballots.
+    /// The voter, as in the log or as sent with the ballots, or the person's text in a hidden field.
     pub voter: String,
 }
 
 /// Result of forgetting a voter.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct ForgottenVoter {
-    /// Entries in the logs of all rounds that have lost the name: ballots, and strikes of the voter.
+    /// Entries in the logs of all rounds that named the person: ballots, and strikes of the voter.
     pub logged: u64,
     /// Hidden fields whose values are erased.
     pub erased_fields: Vec<String>,

@@ -62,6 +62,7 @@ pub(super) fn not_a_value(field: &BallotField, how_many: &str) -> BallotFault {
 pub(super) fn wrong_type(field: &BallotField, found: &str) -> BallotFault {
     let expected = match (&field.field_type, field.decimals) {
         (FieldType::Text { .. }, _) => "a text",
+        (FieldType::Integer { .. }, _) if field.is_duration => "a time",
         (FieldType::Integer { .. }, 0) => "a whole number",
         (FieldType::Integer { .. }, _) => "a number",
     };
@@ -116,6 +117,14 @@ pub(super) fn check_characters(field: &str, text: &str, max: usize) -> Result<()
 pub(super) fn check_integer(field: &BallotField, number: i64) -> Result<(), BallotFault> {
     match field.field_type {
         FieldType::Integer { min, max } if (min..=max).contains(&number) => Ok(()),
+        FieldType::Integer { min, max } if field.is_duration => {
+            let [min, max] = [min, max].map(|limit| field.format_units(limit));
+            let message = format!(
+                "expected a time such as 24:43, 1:07:45 or 58.31, from {min} to {max}; `decimals` is {}",
+                field.decimals
+            );
+            Err(BallotFault::new(&field.name, "out_of_range", message))
+        }
         FieldType::Integer { min, max } if field.decimals > 0 => {
             let decimals = field.decimals;
             let [min, max] = [min, max].map(|limit| decimal::format(limit, field.decimals));

@@ -25,7 +25,9 @@ pub(super) fn read_text<'a>(field: &BallotField, text: Cow<'a, str>) -> ValueRes
     match field.field_type {
         _ if text.is_empty() => Ok(FieldValue::Missing),
         FieldType::Text { max_length, .. } => fit_text(field, text, max_length).map(FieldValue::Text),
-        FieldType::Integer { .. } => match decimal::parse_typed(&text, field.decimals) {
+        FieldType::Integer { .. } => match field.parse_units(&text) {
+            None if field.optional && decimal::is_missing_mark(&text) => Ok(FieldValue::Missing),
+            None if field.is_duration => read_units(field, None),
             None if field.decimals == 0 && decimal::has_thousands_separators(&text) => {
                 Err(wrong_type(field, "a number that may have thousands separators"))
             }
@@ -51,6 +53,9 @@ pub(super) fn read_integer(field: &BallotField, number: i64) -> ValueResult<'sta
 /// Reads a number with a point or an exponent. A free text does not take it, because its digits as sent are lost.
 pub(super) fn read_float(field: &BallotField, number: f64) -> ValueResult<'static> {
     match &field.field_type {
+        FieldType::Integer { .. } if field.is_duration || field.rounds => {
+            read_units(field, field.parse_units(&number.to_string()))
+        }
         FieldType::Integer { .. } if field.decimals > 0 => {
             read_units(field, decimal::from_float(number, field.decimals))
         }

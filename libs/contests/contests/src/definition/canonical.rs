@@ -73,6 +73,8 @@ struct FieldJson<'a> {
     removed: &'a [String],
     #[serde(skip_serializing_if = "is_false")]
     ignore_case: bool,
+    #[serde(skip_serializing_if = "is_false")]
+    round: bool,
 }
 
 #[derive(Serialize)]
@@ -90,12 +92,14 @@ struct TallyJson<'a> {
     average: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     best: Option<&'a str>,
-    #[serde(skip_serializing_if = "Order::is_descending")]
-    order: Order,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    order: Option<Order>,
     #[serde(skip_serializing_if = "is_false")]
     drop_extremes: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     then: Vec<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    min_ballots: Option<u32>,
 }
 
 #[derive(Serialize)]
@@ -164,7 +168,8 @@ fn field_json(field: &BallotField) -> FieldJson<'_> {
         FieldType::Text { max_length, .. } => ("string", Some(*max_length), None, None),
         FieldType::Integer { min, max } => {
             let [min, max] = [min, max].map(|limit| Some(decimal::to_json(*limit, field.decimals)));
-            (if field.decimals == 0 { "integer" } else { "decimal" }, None, min, max)
+            let number = if field.decimals == 0 { "integer" } else { "decimal" };
+            (if field.is_duration { "duration" } else { number }, None, min, max)
         }
     };
     let renamed = OrderedMap(field.renamed.iter().map(|(old, new)| (old.as_str(), new.as_str())).collect());
@@ -177,11 +182,12 @@ fn field_json(field: &BallotField) -> FieldJson<'_> {
         max,
         optional: field.optional,
         draw: field.draw,
-        decimals: Some(field.decimals).filter(|decimals| *decimals > 0),
+        decimals: (field.decimals > 0 || field.is_duration).then_some(field.decimals),
         max_choices: field.max_choices,
         renamed: Some(renamed).filter(|renamed| !renamed.0.is_empty()),
         removed: &field.removed,
         ignore_case: field.ignores_case,
+        round: field.rounds,
     }
 }
 
@@ -207,6 +213,8 @@ fn conditions_json<'a>(definition: &'a Definition, all: &[Condition]) -> Option<
 
 fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a> {
     let measured = tally.measure.field().map(|field| field_name(definition, field));
+    // Times have another default.
+    let has_times = tally.measure.field().is_some_and(|field| definition.fields[field].is_duration);
     TallyJson {
         title: tally.title.as_deref(),
         by: field_names(definition, &tally.by),
@@ -215,22 +223,23 @@ fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a>
         max_keys: (tally.max_keys != DEFAULT_TALLY_KEYS).then_some(tally.max_keys),
         average: measured.filter(|_| matches!(tally.measure, Measure::Average(_))),
         best: measured.filter(|_| matches!(tally.measure, Measure::Best(_))),
-        order: tally.order,
+        order: (has_times || !tally.order.is_descending()).then_some(tally.order),
         drop_extremes: tally.drops_extremes,
         then: definition.list_tie_breakers(tally).map(|other| other.name.as_str()).collect(),
+        min_ballots: tally.min_ballots,
     }
 }
 
-/// Describes how a tally counts, independent of its name, its title, its limit of keys, how it breaks ties, and the
+/// Describes how a tally counts, independent of its name, its title, its limits, how it breaks ties, and the
 /// spellings and later names of its texts. The order matters only for the best value.
 pub(super) fn describe_counting(definition: &Definition, tally: &Tally) -> String {
-    let mut tally = Tally { then: vec![], ..tally.clone() };
+    let mut tally = Tally { then: vec![], min_ballots: None, ..tally.clone() };
     for Condition { field, value } in &mut tally.conditions {
         if let ExpectedValue::Text(text) = value {
             *text = definition.fields[*field].original_name(text).to_owned();
         }
     }
-    let order = if matches!(tally.measure, Measure::Best(_)) { tally.order } else { Order::default() };
+    let order = matches!(tally.measure, Measure::Best(_)).then_some(tally.order);
     // With corrections, tallies are computed from the ballots each time.
     tally.drops_extremes &= !definition.voters.corrections;
     let used = tally.by.iter().copied().chain(tally.measure.field());

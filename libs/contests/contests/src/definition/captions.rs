@@ -1,7 +1,8 @@
 //! Words with which pages and dashboards name fields and tallies.
 
+use document::amounts::format_count;
+
 use super::{BallotField, Condition, Definition, ExpectedValue, Measure, Tally};
-use crate::decimal;
 
 #[cfg(test)]
 mod tests;
@@ -53,6 +54,7 @@ impl Definition {
             (!is_explained).then(|| self.describe_counting(tally)),
             (!tally.order.is_descending()).then(|| "Lowest wins".to_owned()),
             tally.drops_extremes.then(|| "Without the highest and the lowest score".to_owned()),
+            tally.min_ballots.map(|scores| format!("A place needs {}", format_count(scores, "score"))),
         ];
         notes.into_iter().flatten().collect::<Vec<_>>().join(" · ")
     }
@@ -72,7 +74,7 @@ impl Definition {
         for (position, Condition { field, value }) in tally.conditions.iter().enumerate() {
             let value = match value {
                 ExpectedValue::Text(text) => text.clone(),
-                ExpectedValue::Integer(units) => decimal::format(*units, self.fields[*field].decimals),
+                ExpectedValue::Integer(units) => self.fields[*field].format_units(*units),
             };
             phrase += &format!("{} the {} is {value}", if position == 0 { ", if" } else { " and" }, name(*field));
         }

@@ -1,7 +1,7 @@
 //! Listed values of a field: their earlier names, and several of them in one ballot.
 
-use super::BallotField;
-use crate::spelling::{fold_accents, fold_letters, fold_typed, is_same_text};
+use super::{BallotField, FieldType};
+use crate::spelling::{fold_accents, fold_letters, fold_typed, is_same_text, straighten_quotes};
 
 /// Separates the choices of a field with `max_choices`, in ballots and in the log.
 pub const CHOICE_SEPARATOR: char = ';';
@@ -21,13 +21,15 @@ impl BallotField {
     }
 
     /// Returns the listed value that a client means: as [`Self::find_choice`], or the only one that differs in letter
-    /// case or accents, or with `ignore_case` in spacing. Stored ballots must not be read by this rule, because a later
+    /// case or accents, or with `ignore_case` in spacing or quotes. Stored ballots must not be read by this rule, because a later
     /// value can change its answer.
     pub fn guess_choice(&self, text: &str) -> Option<&str> {
         let lacks_only_accents =
             |name: &str| fold_letters(name).eq(fold_letters(text)) || fold_accents(name).eq(fold_letters(text));
         let has_same_letters = |name: &str| fold_accents(name).eq(fold_accents(text));
-        let has_other_spacing = |name: &str| self.ignores_case && fold_typed(name) == fold_typed(text);
+        let has_other_spacing = |name: &str| {
+            self.ignores_case && fold_typed(&straighten_quotes(name)) == fold_typed(&straighten_quotes(text))
+        };
         let guess = || self.find_only_choice(&[&lacks_only_accents, &has_same_letters, &has_other_spacing]);
         if self.is_typed() { None } else { self.find_choice(text).or_else(guess) }
     }
@@ -59,8 +61,8 @@ impl BallotField {
     /// Returns true if a text means a removed value, in any spelling and under any earlier name.
     pub fn is_removed(&self, text: &str) -> bool {
         if self.is_typed() {
-            return self.typed.is_removed(text)
-                || self.find_current_name(text).is_some_and(|new| self.typed.is_removed(new));
+            return self.typed.is_removed(self, text)
+                || self.find_current_name(text).is_some_and(|new| self.typed.is_removed(self, new));
         }
         self.removed.iter().any(|removed| is_same_text(removed, text) || self.find_new_name(text) == Some(removed))
     }
@@ -83,6 +85,44 @@ impl BallotField {
         };
         let has_several = self.max_choices.is_some() || earlier.max_choices.is_some();
         !(splits || (has_several && merges) || (is_per && values.iter().any(has_other_origin)))
+    }
+
+    /// Gives listed values the names that commands have given them in an earlier revision. Returns true if that changes
+    /// the field.
+    pub(crate) fn keep_renames_of(&mut self, earlier: &Self) -> bool {
+        let before = self.clone();
+        let mut has_old_name = false;
+        for (old, new) in &earlier.renamed {
+            let is_known = self.find_choice(new).is_some() || self.is_removed(new);
+            if let FieldType::Text { values, .. } = &mut self.field_type
+                && let Some(value) = values.iter_mut().find(|value| !is_known && *value == old)
+            {
+                value.clone_from(new);
+                for (_, current) in self.renamed.iter_mut().filter(|(_, current)| current == old) {
+                    current.clone_from(new);
+                }
+                has_old_name = true;
+            }
+        }
+        if !has_old_name && !self.renamed.is_empty() {
+            return false;
+        }
+
+        // The earlier names come first, because the first one identifies a choice.
+        let mut renamed = Vec::new();
+        for (old, new) in &earlier.renamed {
+            let Some(current) = self.find_choice(new) else { continue };
+            if self.find_choice(old).is_none_or(|own| own == current) {
+                renamed.push((old.clone(), current.to_owned()));
+            }
+        }
+        for pair in std::mem::take(&mut self.renamed) {
+            if renamed.iter().all(|(old, _)| *old != pair.0) {
+                renamed.push(pair);
+            }
+        }
+        self.renamed = renamed;
+        *self != before
     }
 
     /// Returns the choices in a ballot's text: the text itself, unless the field has `max_choices`.

@@ -7,8 +7,8 @@ use std::{
 
 use sha2::{Digest as _, Sha256};
 
-use super::{BallotField, FieldType};
-use crate::spelling::{fold_typed, normalized};
+use super::{BallotField, Definition, FieldType};
+use crate::spelling::{fold_typed, normalized, straighten_quotes};
 
 /// Maximum number of renamed texts of such a field, and of removed ones. They must fit into a contest's file.
 pub const MAX_EDITED_TEXTS: usize = 500;
@@ -43,9 +43,26 @@ impl TypedTexts {
         self.current_names.get(&*field.to_comparable(text)).map(String::as_str)
     }
 
-    /// Checks both kinds of digests, because `ignore_case` may have changed since the removal.
-    pub(super) fn is_removed(&self, text: &str) -> bool {
-        !self.removed.is_empty() && [false, true].iter().any(|folds| self.removed.contains(&hash_text(text, *folds)))
+    pub(super) fn is_removed(&self, field: &BallotField, text: &str) -> bool {
+        !self.removed.is_empty() && field.list_digests(text).iter().any(|digest| self.removed.contains(digest))
+    }
+}
+
+impl Definition {
+    /// Returns this definition as contests from 0.7.0 on read it: `ignore_case` also makes typographic quotes and dashes
+    /// equal plain ones. The contest's records say whether that applies, so that earlier results and revisions stay.
+    #[must_use]
+    pub fn with_plain_quotes(mut self) -> Self {
+        for field in self.fields.iter_mut().filter(|field| field.merges_spellings()) {
+            field.has_plain_quotes = true;
+            field.typed = TypedTexts::index(field);
+        }
+        self
+    }
+
+    /// Returns true if [`Definition::with_plain_quotes`] has changed it.
+    pub fn has_plain_quotes(&self) -> bool {
+        self.fields.iter().any(|field| field.has_plain_quotes)
     }
 }
 
@@ -72,12 +89,21 @@ impl BallotField {
 
     /// Returns the form in which texts of this field are compared.
     pub fn to_comparable<'t>(&self, text: &'t str) -> Cow<'t, str> {
-        if self.merges_spellings() { fold_typed(text).into() } else { normalized(text) }
+        if self.merges_spellings() { fold_typed(&self.unify_quotes(text)).into() } else { normalized(text) }
+    }
+
+    fn unify_quotes<'t>(&self, text: &'t str) -> Cow<'t, str> {
+        if self.has_plain_quotes { straighten_quotes(text) } else { text.into() }
+    }
+
+    /// Returns all digests that may hide a text, because `ignore_case` may have changed since its removal.
+    fn list_digests(&self, text: &str) -> [String; 3] {
+        [hash_text(text, false), hash_text(text, true), hash_text(&self.unify_quotes(text), true)]
     }
 
     /// Returns the item of `removed` that hides a typed text.
     pub(crate) fn hash_removed_text(&self, text: &str) -> String {
-        hash_text(text, self.ignores_case)
+        hash_text(&self.unify_quotes(text), self.ignores_case)
     }
 
     /// Returns the digest that an item of `removed` is, or stands for.
@@ -100,6 +126,6 @@ impl BallotField {
 
     /// Returns true if this item of `removed` hides a typed text.
     pub(crate) fn hides_text(&self, item: &str, text: &str) -> bool {
-        [false, true].iter().any(|folds| self.to_removed_item(item) == hash_text(text, *folds))
+        self.list_digests(text).contains(&self.to_removed_item(item))
     }
 }

@@ -9,6 +9,7 @@ use super::{
 use crate::{
     ballot::FieldValue,
     batch::Batch,
+    catch_up::count_revision,
     definition::{BallotField, Condition, Definition, ExpectedValue, Measure, Tally},
     spelling::normalized,
     strike::{BatchRuling, RULING_COUNT, Ruling},
@@ -33,12 +34,17 @@ impl LedgerEntry {
         if verdicts.len() != batch.ballots.len() || !definition.matches_header(&batch.header) {
             return Err(BatchMismatch);
         }
-        let mut increments = match definition.voters.corrections {
-            true => list_versions(definition, batch, verdicts),
-            false => count_tallies(definition, batch, verdicts),
+
+        let increments = if definition.voters.corrections {
+            list_versions(definition, batch, verdicts)
+        } else {
+            count_tallies(definition, batch, verdicts)
         };
-        increments.sort();
-        Ok(Self { increments, ..Self::without_increments(batch, verdicts) })
+
+        let mut entry = Self { increments, ..Self::without_increments(batch, verdicts) };
+        entry.increments.extend(count_revision(&entry));
+        entry.increments.sort();
+        Ok(entry)
     }
 
     /// Creates the entry of a batch without any valid ballot, for example of an unknown contest.
@@ -141,7 +147,9 @@ fn meets_condition(condition: &Condition, fields: &[BallotField], values: &[Fiel
         (ExpectedValue::Text(wanted), Some(FieldValue::Text(text))) => {
             let field = &fields[condition.field];
             let is_wanted = |choice| wanted == choice || field.to_comparable(wanted) == field.to_comparable(choice);
-            field.split_choices(text).any(is_wanted)
+            // A tally that catches up meets the names that choices had then.
+            let was_renamed = |choice| !field.renamed.is_empty() && field.find_choice(choice) == Some(wanted);
+            field.split_choices(text).any(|choice| is_wanted(choice) || was_renamed(choice))
         }
         (ExpectedValue::Integer(wanted), Some(FieldValue::Integer(number))) => wanted == number,
         _ => false,

@@ -62,7 +62,7 @@ pub(super) fn list_versions(definition: &Definition, batch: &Batch<'_>, verdicts
 }
 
 /// Returns false for free text that only the log needs, such as a comment.
-fn is_kept(definition: &Definition, position: usize) -> bool {
+pub(crate) fn is_kept(definition: &Definition, position: usize) -> bool {
     let field = &definition.fields[position];
     let is_counted = definition.tallies.iter().any(|tally| {
         tally.by.contains(&position) || tally.conditions.iter().any(|condition| condition.field == position)

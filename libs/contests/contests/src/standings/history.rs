@@ -27,6 +27,10 @@ pub struct StandingsWithHistory {
     /// The standings.
     #[serde(flatten)]
     pub standings: Standings,
+    /// The `warning` of each of these rankings that has one, after its name; absent if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub warning: Option<String>,
     /// Their history; absent unless `history=true` was requested and the contest has counted a ballot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<StandingsHistory>,

@@ -10,8 +10,8 @@ use super::{
 };
 use crate::{
     Round,
+    catch_up::RankingGaps,
     corrections::Corrections,
-    decimal,
     definition::{BallotField, Definition, FieldType, Measure, Tally},
     gate::ContestState,
     ledger::KEY_SEPARATOR,
@@ -189,7 +189,10 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
             kind: find_kind(definition, tally),
             order: tally.order,
             then: definition.list_tie_breakers(tally).map(|other| other.name.clone()).collect(),
+            is_duration: tally.measure.field().is_some_and(|field| definition.fields[field].is_duration),
+            min_ballots: tally.min_ballots,
             others: sorted.others,
+            gaps: RankingGaps::default(),
             size: sorted.rows.partition_point(|row| row.group <= RowGroup::WithoutKey),
             total: sorted.rows.len(),
             offset,
@@ -214,8 +217,10 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
     /// Returns a number with its decimals, and a text as the contest's file or else most people spell it.
     fn show_key_part(&self, part: &str, position: usize) -> String {
         let field = &self.definition.fields[position];
-        if let Some(units) = Some(part).filter(|_| field.decimals > 0).and_then(|part| part.parse().ok()) {
-            return decimal::format(units, field.decimals);
+        if (field.decimals > 0 || field.is_duration)
+            && let Ok(units) = part.parse()
+        {
+            return field.format_units(units);
         }
         let find_usual = || {
             let choose = || choose_spellings(&self.definition, position, self.read_counts().1);
@@ -241,7 +246,7 @@ fn parse_key(values: &[String], fields: &[&BallotField]) -> Option<String> {
     let parse = |(value, field): (&String, &&BallotField)| match (value.trim(), &field.field_type) {
         ("", _) => Some(String::new()),
         (text, FieldType::Text { .. }) => Some(field.guess_choice(text).unwrap_or(text).to_owned()),
-        (text, FieldType::Integer { .. }) => decimal::parse_typed(text, field.decimals).map(|units| units.to_string()),
+        (text, FieldType::Integer { .. }) => field.parse_units(text).map(|units| units.to_string()),
     };
     let parts: Vec<String> = values.iter().zip(fields).map(parse).collect::<Option<_>>()?;
     (values.len() == fields.len()).then(|| parts.join(&KEY_SEPARATOR.to_string()))

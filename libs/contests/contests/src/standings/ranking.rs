@@ -1,10 +1,11 @@
 //! A ranked tally and its rows.
 
+use document::amounts::format_count;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::ranking_json::RankingJson;
-use crate::{decimal, definition::Order};
+use crate::{catch_up::RankingGaps, decimal, definition::Order, duration};
 
 /// Consecutive rows of a ranked tally, best first. Equal values share a place (1, 2, 2, 4) and are sorted by key. Rows
 /// without a value come last.
@@ -19,6 +20,12 @@ pub struct Ranking {
     pub order: Order,
     /// Names of the tallies that break ties.
     pub then: Vec<String>,
+    /// True if the values are seconds.
+    pub is_duration: bool,
+    /// Number of values that an average needs for a place.
+    pub min_ballots: Option<u32>,
+    /// Ways in which it differs from a recount, besides `others`.
+    pub gaps: RankingGaps,
     /// Number of the ballots whose key exceeded the tally's limit of keys. In a sum, their sum in units.
     pub others: Option<i64>,
     /// Number of rows of the whole tally, without listed values that lack ballots and other rows without a value.
@@ -90,7 +97,33 @@ impl Ranking {
             RankingKind::Sum(_) => self.rows.iter().find_map(|row| row.value.as_ref()).map_or(0, |one| one.decimals),
             RankingKind::Count | RankingKind::Average { .. } | RankingKind::Best(_) => 0,
         };
-        self.others.map(|units| RowValue { decimals, ..RowValue::whole(units) })
+        let is_time = self.is_duration && matches!(self.kind, RankingKind::Sum(_));
+        let text = |units| is_time.then(|| duration::format(units, decimals));
+        self.others.map(|units| RowValue { decimals, text: text(units), ..RowValue::whole(units) })
+    }
+
+    /// Returns why the ranking may differ from a recount of all ballots: one sentence per reason, in lower case and
+    /// without a full stop. Every view shows them.
+    pub fn list_warnings(&self) -> Vec<String> {
+        let mut warnings = self.gaps.describe();
+        if let Some(others) = self.find_others() {
+            let amount = match self.kind {
+                RankingKind::Sum(_) => format!("a sum of {}", others.format()),
+                _ => format_count(others.units, "ballot"),
+            };
+            warnings.push(format!("the ranking lacks {amount} in rows beyond the limit `max_keys`"));
+        }
+        warnings
+    }
+
+    /// Returns the warnings as one text of whole sentences; `None` if there are none.
+    pub fn format_warnings(&self) -> Option<String> {
+        let mut sentences = self.list_warnings();
+        for sentence in &mut sentences {
+            sentence[..1].make_ascii_uppercase();
+            sentence.push('.');
+        }
+        (!sentences.is_empty()).then(|| sentences.join(" ").replace('`', ""))
     }
 
     /// Returns the number of rows that follow these.
@@ -104,7 +137,8 @@ impl Ranking {
 pub struct RankingRow {
     /// Values of the tally's `by` fields; a missing value is empty.
     pub key: Vec<String>,
-    /// Place, from 1. A row without a value has none, and neither has that of the ballots without any key.
+    /// Place, from 1. A row without a value has none, nor has an average of too few values, or the row of the ballots
+    /// without any key.
     pub place: Option<u64>,
     /// Value. Only in a count is it 0 without ballots.
     pub value: Option<RowValue>,
@@ -140,7 +174,7 @@ pub struct RowValue {
     pub decimals: u8,
     /// Number of values of an average, including dropped ones.
     pub count: Option<u64>,
-    /// An average as people should see it.
+    /// An average or a time as people should see it.
     pub text: Option<String>,
 }
 

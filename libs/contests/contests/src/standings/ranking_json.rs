@@ -5,7 +5,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{FoundRow, Ranking, RankingKind, RankingRow, RowValue};
-use crate::{decimal, definition::Order};
+use crate::{
+    catch_up::{Progress, RankingGaps},
+    decimal,
+    definition::Order,
+};
 
 /// A ranked tally, best value first. Equal values share a rank (1, 2, 2, 4) and are sorted by key. `without_ballots` and
 /// `without_value` follow `rows`, as far as `top` allows.
@@ -62,6 +66,30 @@ pub(super) struct RankingJson {
     /// True if averages of three or more values leave out the highest and the lowest one; absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     drop_extremes: bool,
+    /// True if the values are seconds, which `text` shows as a time; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    duration: bool,
+    /// Number of values that an average needs for a rank, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    min_ballots: Option<u32>,
+    /// Progress while the tally, or one that breaks its ties, counts the ballots from before it was added.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    catching_up: Option<Progress>,
+    /// Earlier ballots that it cannot count; absent if there are none.
+    #[serde(default, skip_serializing_if = "crate::api::is_zero")]
+    left_out: u64,
+    /// Ballots that count under an earlier limit per voter; absent if there are none.
+    #[serde(default, skip_serializing_if = "crate::api::is_zero")]
+    other_limit: u64,
+    /// True if a tally that breaks ties has `others`; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    cut_ties: bool,
+    /// `catching_up`, `left_out`, `other_limit`, `cut_ties` and `others` in words; absent if the ranking is complete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    warning: Option<String>,
 }
 
 /// One row of a ranking.
@@ -77,13 +105,13 @@ struct RowJson {
     /// decimals than its field has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     decimals: Option<u8>,
-    /// Rank, from 1; equal values share one. Averages are compared before they are rounded. The ballots that lack all
-    /// fields of the key are the last row, with the rank 0.
+    /// Rank, from 1; equal values share one. Averages are compared before they are rounded. The last rows have the rank
+    /// 0: averages of fewer values than `min_ballots`, and the ballots that lack all fields of the key.
     rank: u64,
     /// Number of values of an average, including dropped ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     count: Option<u64>,
-    /// An average for people: with two decimals, or with more if different ranks would look equal.
+    /// A time, or an average for people: with two decimals, or with more if different ranks would look equal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     text: Option<String>,
     /// Values in the tallies that break ties; null where the row has none.
@@ -114,7 +142,7 @@ struct ValueJson {
     /// Number of values of an average.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     count: Option<u64>,
-    /// An average for people.
+    /// A time, or an average for people.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     text: Option<String>,
 }
@@ -140,10 +168,16 @@ impl TryFrom<ValueJson> for RowValue {
 }
 
 impl From<Ranking> for RankingJson {
-    fn from(Ranking { by, kind, order, then, others, size, total, offset, found, rows }: Ranking) -> Self {
+    fn from(ranking: Ranking) -> Self {
+        let RankingGaps { catching_up, left_out, other_limit, has_cut_ties: cut_ties } = ranking.gaps;
+        let warning = ranking.format_warnings();
+        let gaps = Self { catching_up, left_out, other_limit, cut_ties, warning, ..Self::default() };
+
+        let Ranking { by, kind, order, then, others, size, total, offset, found, rows, min_ballots, .. } = ranking;
+        let duration = ranking.is_duration;
         let total = Some(total).filter(|total| *total > size);
         let offset = Some(offset).filter(|offset| *offset > 0);
-        let mut json = Self { by, order, then, others, size, total, offset, found, ..Self::default() };
+        let mut json = Self { by, order, then, others, size, total, offset, found, duration, min_ballots, ..gaps };
         match kind {
             RankingKind::Count => {}
             RankingKind::Sum(field) => json.sum = Some(field),
@@ -174,7 +208,9 @@ impl TryFrom<RankingJson> for Ranking {
     type Error = &'static str;
 
     fn try_from(json: RankingJson) -> Result<Self, Self::Error> {
-        let RankingJson { by, order, then, others, size, found, .. } = json;
+        let RankingJson { by, order, then, others, size, found, duration: is_duration, min_ballots, .. } = json;
+        let RankingJson { catching_up, left_out, other_limit, cut_ties: has_cut_ties, .. } = json;
+        let gaps = RankingGaps { catching_up, left_out, other_limit, has_cut_ties };
         let kind = match (json.sum, json.average, json.best) {
             (Some(field), ..) => RankingKind::Sum(field),
             (_, Some(field), _) => RankingKind::Average { field, drops_extremes: json.drop_extremes },
@@ -199,6 +235,7 @@ impl TryFrom<RankingJson> for Ranking {
         for RowWithoutValue { key, then } in json.without_value {
             rows.push(RankingRow { key, then: read_then(then)?, ..RankingRow::default() });
         }
-        Ok(Self { by, kind, order, then, others, size, total, offset: json.offset.unwrap_or(0), found, rows })
+        let offset = json.offset.unwrap_or(0);
+        Ok(Self { by, kind, order, then, is_duration, min_ballots, gaps, others, size, total, offset, found, rows })
     }
 }

@@ -1,5 +1,6 @@
 //! Plays generated contests, and compares every kind of ranking with a plain recount of the log.
 
+mod catch_up;
 mod model;
 
 use jiff::Timestamp;
@@ -30,6 +31,10 @@ enum Act {
     Rename(&'static str, &'static str),
     Remove(&'static str),
     Restore(&'static str),
+    /// Gives the contest only the tallies whose bits are set, and those that break their ties.
+    Redefine(u16),
+    /// Writes at most this many of the missing supplements, as a process does before it crashes.
+    CatchUp(usize),
 }
 
 fn generate_act() -> impl Strategy<Value = Act> {
@@ -43,6 +48,8 @@ fn generate_act() -> impl Strategy<Value = Act> {
         2 => (text(), text()).prop_map(|(old, new)| Act::Rename(old, new)),
         1 => text().prop_map(Act::Remove),
         1 => text().prop_map(Act::Restore),
+        3 => any::<u16>().prop_map(Act::Redefine),
+        2 => (1..20_usize).prop_map(Act::CatchUp),
     ]
 }
 
@@ -58,16 +65,46 @@ fn define(has_corrections: bool) -> Definition {
     Definition::parse(&file).unwrap()
 }
 
+/// Returns a definition with the tallies whose bits are set, and those that break their ties. It keeps a tally by team.
+fn select_tallies(definition: &Definition, bits: u16) -> Definition {
+    let all = define(definition.voters.corrections).tallies;
+    let is_chosen = |position: usize| bits >> position & 1 == 1 || all[position].name == "teams";
+    let is_needed = |position: &usize| {
+        is_chosen(*position) || (0..all.len()).any(|other| is_chosen(other) && all[other].then.contains(position))
+    };
+
+    let kept: Vec<usize> = (0..all.len()).filter(is_needed).collect();
+    let mut tallies: Vec<_> = kept.iter().map(|position| all[*position].clone()).collect();
+    for other in tallies.iter_mut().flat_map(|tally| &mut tally.then) {
+        *other = kept.binary_search(other).unwrap();
+    }
+    Definition { tallies, ..definition.clone() }.reparse().unwrap()
+}
+
 /// Ledger and log as `tally` writes them.
 struct Stores {
     definition: Definition,
+    /// Every revision that has counted a batch.
+    revisions: Vec<Definition>,
     ledger: Vec<LedgerEntry>,
     /// Each ballot with the position of its entry.
     log: Vec<(usize, Ballot<'static>)>,
 }
 
 impl Stores {
+    fn new(definition: Definition) -> Self {
+        Self { definition, revisions: vec![], ledger: vec![], log: vec![] }
+    }
+
+    fn find_revision(&self, entry: &LedgerEntry) -> &Definition {
+        self.revisions.iter().find(|revision| revision.revision() == entry.revision).unwrap()
+    }
+
     fn count_batch(&mut self, tenant: &str, ballots: &[Ballot<'_>]) {
+        if !self.revisions.contains(&self.definition) {
+            self.revisions.push(self.definition.clone());
+        }
+
         let mut segment = Segment::default();
         (0..).zip(ballots).for_each(|(index, ballot)| segment.push(index, ballot));
         let mut segments = Vec::new();
@@ -109,7 +146,7 @@ impl Stores {
             let entry = &self.ledger[*position];
             let all = self.log.iter().filter(|(own, _)| own == position).map(|(_, ballot)| ballot.values.clone());
             let name = name_ballot(entry.batch, "", ballot.id.as_deref().unwrap());
-            let mut batch = CountedBatch::new(&self.definition, entry, &all.collect::<Vec<_>>());
+            let mut batch = CountedBatch::new(self.find_revision(entry), entry, &all.collect::<Vec<_>>());
             increments.extend(batch.list_effects(&name, &ballot.values));
             increments.push(ruling.mark(name));
         }
@@ -136,6 +173,8 @@ impl Stores {
                 self.count_batch(command.tenant(), &[command.to_entry(&self.definition).unwrap()]);
                 return model.rule(undo, is_voter, number);
             }
+            Act::CatchUp(entries) => return self.catch_up(entries),
+            Act::Redefine(tallies) => select_tallies(&self.definition, tallies),
             Act::Rename(old, new) if old == new => return,
             Act::Rename(old, new) => {
                 let renamed = self.definition.rename_text("text", old, new);
@@ -193,12 +232,20 @@ fn read_pages(rankings: &Rankings<&Definition, &Counts>, tally: &str) -> Vec<Ran
 proptest! {
     #[test]
     fn every_ranking_equals_a_recount_of_the_log(
-        acts in prop::collection::vec(generate_act(), 1..16),
+        acts in prop::collection::vec(generate_act(), 1..20),
         has_corrections in prop::bool::weighted(0.25),
+        first_tallies in prop_oneof![Just(0), Just(u16::MAX), any::<u16>()],
     ) {
-        let mut stores = Stores { definition: define(has_corrections), ledger: vec![], log: vec![] };
+        let mut stores = Stores::new(select_tallies(&define(has_corrections), first_tallies));
         let mut model = Model::new(has_corrections);
-        acts.iter().for_each(|act| stores.play(act, &mut model));
+        for act in acts.iter().chain([&Act::Redefine(u16::MAX)]) {
+            stores.play(act, &mut model);
+            stores.check_complete_rankings(&model);
+        }
+        stores.catch_up(usize::MAX);
+        prop_assert!(stores.assess_coverage().is_complete());
+        stores.check_export(&model);
+
         let counts = stores.read_counts();
         let rankings = Rankings::new(&stores.definition, &counts);
         let status = StandingsStatus::new(ContestState::Open);

@@ -6,6 +6,7 @@ use super::RowValue;
 use crate::{
     Definition, decimal,
     definition::{BallotField, Measure, Tally},
+    duration,
     ledger::{KEY_SEPARATOR, MISSING_PREFIX, OTHERS_KEY, combine_amounts, list_counters, list_value_counters},
 };
 
@@ -33,6 +34,11 @@ pub(super) struct Fraction {
 impl Fraction {
     pub(super) const ZERO: Self = Self { numerator: 0, denominator: 1, count: 0 };
 
+    /// Returns true if an average has fewer values than its tally needs for a place.
+    pub(super) fn has_too_few(self, tally: &Tally) -> bool {
+        tally.min_ballots.is_some_and(|needed| self.count < i64::from(needed))
+    }
+
     pub(super) fn compare(self, other: Self) -> Ordering {
         let scale = |one: Self, by: Self| i128::from(one.numerator) * i128::from(by.denominator);
         scale(self, other).cmp(&scale(other, self))
@@ -52,13 +58,15 @@ pub(super) struct ValueFormat {
     own: u8,
     /// In an average, the fewest decimals with which different values look different.
     shown: Option<u8>,
+    is_duration: bool,
 }
 
 impl ValueFormat {
     pub(super) fn choose(definition: &Definition, tally: &Tally, values: impl Iterator<Item = Fraction>) -> Self {
         let own = tally.measure.field().map_or(0, |field| definition.fields[field].decimals);
+        let is_duration = tally.measure.field().is_some_and(|field| definition.fields[field].is_duration);
         if !matches!(tally.measure, Measure::Average(_)) {
-            return Self { own, shown: None };
+            return Self { own, shown: None, is_duration };
         }
         let mut sorted: Vec<Fraction> = values.collect();
         sorted.sort_by(|one, other| one.compare(*other));
@@ -67,19 +75,23 @@ impl ValueFormat {
             let round = |value: Fraction| value.round(shown - own);
             sorted.windows(2).all(|pair| pair[0].compare(pair[1]).is_eq() || round(pair[0]) != round(pair[1]))
         };
-        let mut candidates = (SHOWN_DECIMALS.max(own)..most).filter(|shown| *shown != AMBIGUOUS_DECIMALS);
-        Self { own, shown: Some(candidates.find(separates).unwrap_or(most)) }
+        let mut candidates =
+            (SHOWN_DECIMALS.max(own)..most).filter(|shown| is_duration || *shown != AMBIGUOUS_DECIMALS);
+        Self { own, shown: Some(candidates.find(separates).unwrap_or(most)), is_duration }
     }
 
     pub(super) fn show(self, value: Fraction) -> RowValue {
         let Some(shown) = self.shown else {
-            return RowValue { decimals: self.own, ..RowValue::whole(value.numerator) };
+            let text = self.is_duration.then(|| duration::format(value.numerator, self.own));
+            return RowValue { decimals: self.own, text, ..RowValue::whole(value.numerator) };
         };
+
+        let format = if self.is_duration { duration::format } else { decimal::format };
         RowValue {
             units: value.round(AVERAGE_DECIMALS),
             decimals: self.own + AVERAGE_DECIMALS,
             count: Some(value.count.unsigned_abs()),
-            text: Some(decimal::format(value.round(shown - self.own), shown)),
+            text: Some(format(value.round(shown - self.own), shown)),
         }
     }
 }

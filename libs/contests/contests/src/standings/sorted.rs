@@ -20,6 +20,8 @@ use crate::{
 pub(super) enum RowGroup {
     /// Rows with a value.
     Ranked,
+    /// Averages of fewer values than `min_ballots`.
+    TooFew,
     /// The row of the ballots that lack all fields of the key. It cannot win.
     WithoutKey,
     /// Listed values without a value, by their position in the list.
@@ -73,7 +75,7 @@ impl SortedTally {
                 }
                 RowGroup::Ranked => Some(position as u64 + 1),
                 RowGroup::OnlyListed(_) => rows[position].value.map(|_| ranked as u64 + 1),
-                RowGroup::WithoutKey | RowGroup::WithoutValue => None,
+                RowGroup::TooFew | RowGroup::WithoutKey | RowGroup::WithoutValue => None,
             };
         }
         let choose_format = |(tally, column): (&&Tally, &TallyValues<'_>)| {
@@ -125,6 +127,7 @@ fn list_rows(
             (None, _) if is_blank => return None,
             (Some(_), _) if is_blank => RowGroup::WithoutKey,
             (Some(_), Some(position)) if is_zero && is_zero_last => RowGroup::OnlyListed(position),
+            (Some(value), _) if value.has_too_few(tally) => RowGroup::TooFew,
             (Some(_), _) => RowGroup::Ranked,
             (None, Some(position)) if tally.then.is_empty() => RowGroup::OnlyListed(position),
             (None, _) => RowGroup::WithoutValue,

@@ -2,8 +2,9 @@
 
 use super::{Counts, Totals};
 use crate::{
+    Definition, FieldValue,
     corrections::{Corrections, LogVerdict},
-    ledger::{LedgerEntry, combine_amounts},
+    ledger::{LedgerEntry, MISSING_PREFIX, combine_amounts, count_tally, list_counters},
     spelling::normalized,
 };
 
@@ -65,6 +66,22 @@ impl Counts {
         for increment in &entry.increments {
             self.add(&increment.counter_name(), increment.amount);
         }
+    }
+
+    /// Counts a ballot for all tallies, without any limit.
+    pub fn add_ballot(&mut self, definition: &Definition, values: &[FieldValue<'_>]) {
+        self.totals.counted += 1;
+        for tally in &definition.tallies {
+            for increment in count_tally(tally, &definition.fields, [values].into_iter()) {
+                self.add(&increment.counter_name(), increment.amount);
+            }
+        }
+    }
+
+    /// Returns how many of its `max_keys` a tally uses, at most.
+    pub fn count_keys(&self, tally: &str) -> usize {
+        let names = [tally.to_owned(), format!("{MISSING_PREFIX}{tally}")];
+        names.iter().map(|name| list_counters(&self.counters, name).count()).sum()
     }
 
     /// Adds to a counter. Older entries may spell one key in several ways; normalizing merges them.

@@ -35,9 +35,10 @@ impl BestValueSearch {
 
     /// Looks at an entry. Doing so again changes nothing.
     pub fn add_entry(&mut self, entry: &LedgerEntry) {
+        let batch = entry.find_source();
         for increment in entry.increments.iter().filter(|increment| increment.tally.starts_with(MAXIMUM_PREFIX)) {
             let counter = normalized(&increment.counter_name()).into_owned();
-            if self.wanted.get(&counter).is_some_and(|batches| !batches.contains(&entry.batch)) {
+            if self.wanted.get(&counter).is_some_and(|batches| !batches.contains(&batch)) {
                 let highest = self.found.entry(counter).or_insert(increment.amount);
                 *highest = increment.amount.max(*highest);
             }
@@ -69,6 +70,17 @@ impl Counts {
     /// Returns true if the last ruling on a [ballot](super::name_ballot) is a strike.
     pub fn is_struck(&self, ballot: &str) -> bool {
         self.counters.get(&format!("{MARKS}{KEY_SEPARATOR}{ballot}")).is_some_and(|mark| is_strike(*mark))
+    }
+
+    /// Returns the struck [ballots](super::name_ballot) by their batch.
+    pub fn group_struck(&self) -> BTreeMap<Uuid, BTreeSet<String>> {
+        let mut by_batch = BTreeMap::<Uuid, BTreeSet<String>>::new();
+        for ballot in self.list_struck() {
+            if let Some(batch) = parse_batch(ballot) {
+                by_batch.entry(batch).or_default().insert(ballot.to_owned());
+            }
+        }
+        by_batch
     }
 
     fn list_struck(&self) -> HashSet<&str> {

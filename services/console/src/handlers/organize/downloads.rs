@@ -48,7 +48,10 @@ pub async fn send_ranking(
     let standings = reader.client.standings(&name, &query).await?;
     let tally = asked.tally.as_ref().unwrap_or(&standings.board);
     let ranking = standings.tallies.get(tally).ok_or_else(|| Error::Name { name: tally.clone() })?;
-    Ok(send_table(&name_file(&standings.contest, asked.round, tally), &CsvWriter::new(true).format_ranking(ranking)))
+
+    // A table has no room for a warning.
+    let subject = if ranking.list_warnings().is_empty() { tally.clone() } else { format!("{tally}-incomplete") };
+    Ok(send_table(&name_file(&standings.contest, asked.round, &subject), &CsvWriter::new(true).format_ranking(ranking)))
 }
 
 /// Sends the log page by page. An error on the first page is an error page. A later one aborts the response, so that

@@ -1,5 +1,6 @@
 //! Axes with round values.
 
+use contests::duration;
 use maud::{Markup, html};
 
 use super::format_percent;
@@ -11,6 +12,8 @@ const MAX_STEPS: f64 = 4.0;
 const UNITS: [(f64, &str); 5] = [(1e15, "P"), (1e12, "T"), (1e9, "G"), (1e6, "M"), (1e3, "k")];
 /// Smallest value for which labels have such a unit.
 const MIN_SHORTENED: f64 = 10_000.0;
+/// Steps of an axis of times below an hour, in seconds.
+const CLOCK_STEPS: [f64; 10] = [1.0, 2.0, 5.0, 10.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_800.0];
 
 /// Axis of values, whose ends are multiples of a step of 1, 2 or 5 times a power of ten.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -19,6 +22,8 @@ pub struct Axis {
     ends: [i64; 2],
     step: f64,
     is_reversed: bool,
+    /// True if the values are seconds, which labels show as times.
+    shows_times: bool,
 }
 
 impl Axis {
@@ -32,8 +37,26 @@ impl Axis {
         let power = 10_f64.powf(wanted.log10().floor());
         let steps = [1.0, 2.0, 5.0].map(|factor| factor * power);
         let step = steps.into_iter().find(|step| *step >= wanted * 0.999).unwrap_or(10.0 * power);
+        Self::cover(low, high, step)
+    }
+
+    fn cover(low: f64, high: f64, step: f64) -> Self {
         let first = (low / step + 1e-9).floor() as i64;
-        Self { ends: [first, ((high / step - 1e-9).ceil() as i64).max(first + 1)], step, is_reversed: false }
+        let last = ((high / step - 1e-9).ceil() as i64).max(first + 1);
+        Self { ends: [first, last], step, is_reversed: false, shows_times: false }
+    }
+
+    /// Labels the axis with times, if `shows_times`. Its steps are then those of a clock.
+    pub fn show_times_if(self, shows_times: bool) -> Self {
+        if !shows_times {
+            return self;
+        }
+
+        let [low, high] = self.ends.map(|end| end as f64 * self.step);
+        let hours = (self.step / 3_600.0).ceil() * 3_600.0;
+        let step = CLOCK_STEPS.into_iter().find(|step| *step >= self.step).unwrap_or(hours);
+        let step = if self.step < 1.0 { self.step } else { step };
+        Self { shows_times, is_reversed: self.is_reversed, ..Self::cover(low, high, step) }
     }
 
     /// Makes the axis run from the highest value to the lowest, if `is_reversed`.
@@ -52,12 +75,18 @@ impl Axis {
     pub(super) fn list_ticks(&self) -> Vec<(f64, String)> {
         let [first, last] = self.ends;
         let largest = first.abs().max(last.abs()) as f64 * self.step;
-        let fits = |(size, _): &(f64, &str)| largest >= MIN_SHORTENED.max(*size) && self.step >= size / 10.0;
+        let fits = |(size, _): &(f64, &str)| {
+            !self.shows_times && largest >= MIN_SHORTENED.max(*size) && self.step >= size / 10.0
+        };
         let (size, unit) = UNITS.into_iter().find(fits).unwrap_or((1.0, ""));
         let decimals = (-(self.step / size).log10() - 1e-9).ceil().clamp(0.0, 9.0) as u8;
         let format =
             |value: f64| format_decimal((value / size * 10_f64.powi(decimals.into())).round() as i64, decimals);
-        let label = |value: f64| if value == 0.0 { "0".to_owned() } else { format(value) + unit };
+        let label = |value: f64| match value {
+            0.0 => "0".to_owned(),
+            _ if self.shows_times => duration::format((value * 10_f64.powi(decimals.into())).round() as i64, decimals),
+            _ => format(value) + unit,
+        };
         (first..=last).map(|steps| steps as f64 * self.step).map(|value| (self.locate(value), label(value))).collect()
     }
 

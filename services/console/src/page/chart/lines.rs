@@ -57,6 +57,8 @@ pub struct LineChart<'a> {
     pub has_zero: bool,
     /// True if the lowest value is at the top.
     pub is_reversed: bool,
+    /// True if the values are seconds, which the axis shows as times.
+    pub shows_times: bool,
     /// Smallest step of the axis.
     pub min_step: f64,
     /// Formats a value for people.
@@ -93,7 +95,7 @@ impl LineChart<'_> {
     pub fn render(&self) -> Markup {
         let points: Vec<_> = self.lines.iter().map(|line| self.list_points(line)).collect();
         let values = points.iter().flatten().filter_map(|(_, value)| *value).chain(self.has_zero.then_some(0.0));
-        let axis = Axis::fit(values, self.min_step).reverse_if(self.is_reversed);
+        let axis = Axis::fit(values, self.min_step).reverse_if(self.is_reversed).show_times_if(self.shows_times);
         let times: Vec<String> =
             self.times[self.select()].iter().map(|time| (time - self.range[0]).to_string()).collect();
         let content = html! {

@@ -36,6 +36,7 @@ fn render_line(style: LineStyle, values: &[Option<f64>], start: i64) -> String {
         lines,
         has_zero: true,
         is_reversed: false,
+        shows_times: false,
         min_step: 1.0,
         format,
     }

@@ -1,7 +1,7 @@
 //! Charts of a contest's history: the first rows of its board, and the ballots counted per second.
 
 use contests::{
-    ContestKind, decimal,
+    ContestKind, decimal, duration,
     standings::{MAX_HISTORY_ROWS, RankingKind, RowHistory, StandingsHistory},
 };
 use maud::{Markup, html};
@@ -63,7 +63,8 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
         }
     };
     let lines: Vec<Line> = history.list_rows().take(MAX_LINES).map(to_line).collect();
-    let format = |value: f64| format_decimal((value * scale).round() as i64, decimals);
+    let format_units = if board.ranking.is_duration { duration::format } else { format_decimal };
+    let format = |value: f64| format_units((value * scale).round() as i64, decimals);
     let describe = |line: &Line| {
         format!("{} {}", line.name, line.values.last().copied().flatten().map(format).unwrap_or_default())
     };
@@ -77,6 +78,7 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
             && range[0] == history.times[0]
             && matches!(board.ranking.kind, RankingKind::Count | RankingKind::Sum(_)),
         is_reversed: !is_descending,
+        shows_times: board.ranking.is_duration,
         min_step: 1.0 / scale,
         format: &format,
     };
@@ -96,6 +98,7 @@ pub(super) fn render_rate_chart(page: &ContestPage) -> Markup {
         lines: &[Line { name: "per second".to_owned(), color: None, style: LineStyle::Steps, values }],
         has_zero: true,
         is_reversed: false,
+        shows_times: false,
         min_step: 0.1,
         format: &format_rate,
     };

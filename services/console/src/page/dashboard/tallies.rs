@@ -34,7 +34,9 @@ pub fn render_tally(tally: TitledTally<'_>, corner: &Markup) -> Markup {
         ChartKind::Table => Some(render_table(tally, shown, None)),
         ChartKind::Shares if is_whole => Some(render_ring(tally)),
         ChartKind::Distribution(part) if is_whole => render_distribution(tally, part),
-        ChartKind::Stacked(part) if is_whole => MedalTable::new(tally, part).map(|table| render_stacks(tally, &table)),
+        ChartKind::Stacked(part) if is_whole && !tally.ranking.is_duration => {
+            MedalTable::new(tally, part).map(|table| render_stacks(tally, &table))
+        }
         ChartKind::Figure
         | ChartKind::Bars
         | ChartKind::Shares
@@ -42,6 +44,7 @@ pub fn render_tally(tally: TitledTally<'_>, corner: &Markup) -> Markup {
         | ChartKind::Stacked(_) => None,
     };
     let content = html! {
+        (tally.render_warnings())
         (chart.unwrap_or_else(|| render_ranking(tally, shown)))
         @let notes = tally.describe();
         @if !notes.is_empty() { p.hint { (notes) } }
@@ -55,6 +58,7 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Markup {
     let BarScale { start, end, .. } = BarScale::fit(rows, tally.rules.order);
     let decimals = rows.iter().find_map(|row| row.value.as_ref()).map_or(0, |value| value.decimals);
     let axis = Axis::fit([start, end], 1.0 / decimal::scale(decimals) as f64).reverse_if(!is_descending);
+    let axis = axis.show_times_if(tally.ranking.is_duration);
     let base = if is_descending { axis.locate(0.0) } else { 0.0 };
     let to_bar = |row: &RankingRow| {
         let name = row_label(&row.key);

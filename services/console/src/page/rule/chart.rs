@@ -95,6 +95,7 @@ impl Figure<'_> {
             lines,
             has_zero: true,
             is_reversed: false,
+            shows_times: false,
             min_step,
             format: &format_number,
         };

@@ -1,4 +1,4 @@
-use contests::standings::StandingsStatus;
+use contests::standings::{RankingKind, StandingsStatus};
 
 use super::*;
 

@@ -50,6 +50,7 @@ impl Times<'_> {
             lines: &lines.iter().map(to_line).collect::<Vec<_>>(),
             has_zero: true,
             is_reversed: false,
+            shows_times: false,
             min_step: if lines[0].0 == LineKind::Steps { 1.0 } else { 0.5 },
             format: &format_value,
         };

@@ -52,7 +52,9 @@ pub(super) fn render_field(form: &VoteForm, field: &BallotField) -> Markup {
 fn list_stars(form: &VoteForm, field: &BallotField) -> Option<Vec<InputOption>> {
     let FieldType::Integer { min: 1, max: max @ 2..=MAX_STARS } = field.field_type else { return None };
     let typed = typed_text(form, &field.name);
-    if field.decimals > 0 || (!typed.is_empty() && !typed.parse::<i64>().is_ok_and(|stars| (1..=max).contains(&stars)))
+    if field.decimals > 0
+        || field.is_duration
+        || (!typed.is_empty() && !typed.parse::<i64>().is_ok_and(|stars| (1..=max).contains(&stars)))
     {
         return None;
     }
@@ -128,7 +130,9 @@ pub(super) fn render_faults(form: &VoteForm, name: &str) -> Markup {
 
 fn field_hint(form: &VoteForm, field: &BallotField) -> String {
     let mut parts = Vec::new();
-    if let FieldType::Integer { min, max } = field.field_type {
+    if field.is_duration {
+        parts.push("A time, such as 24:43, 1:07:45 or 58.31.".to_owned());
+    } else if let FieldType::Integer { min, max } = field.field_type {
         let number = match field.decimals {
             0 => "A whole number".to_owned(),
             decimals => format!("A number with up to {}", format_count(decimals, "decimal")),
@@ -201,7 +205,8 @@ fn render_input(form: &VoteForm, field: &BallotField, hinted: bool) -> Markup {
         // Not a number field, in which some browsers drop a comma, so that 4,5 becomes 45. Some numeric keyboards have no
         // minus.
         FieldType::Integer { min, .. } => {
-            let keyboard = (*min >= 0).then_some(if field.decimals > 0 { "decimal" } else { "numeric" });
+            let keyboard =
+                (*min >= 0 && !field.is_duration).then_some(if field.decimals > 0 { "decimal" } else { "numeric" });
             html! {
                 input.medium id=(id) type="text" inputmode=[keyboard] name=(name) value=(typed)
                     autocomplete="off" required[required] aria-invalid=[invalid] aria-describedby=[described];

@@ -151,6 +151,13 @@ impl Platform {
         Some(platform)
     }
 
+    /// Replaces a file in the folder of contests, so that no ingest reads a part of it.
+    pub fn replace_contest_file(&self, name: &str, text: &str) {
+        let written = self.folder.path().join("next.yaml");
+        std::fs::write(&written, text).expect("written");
+        std::fs::rename(written, self.folder.path().join(format!("contests/{name}.yaml"))).expect("renamed");
+    }
+
     /// Starts an ingest.
     pub fn start_ingest(&self, numbers: QueueNumbers) -> Replica {
         self.start_accepting_service("ingest", &[], numbers, &[("MAREA_ACCESS", "local")])

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 use super::{
     clients::Clients,
-    codes, faults, jury,
+    codes, faults, jury, late_tallies,
     platform::{Platform, Timing, create_random, read_setting},
 };
 
@@ -69,8 +69,9 @@ async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_k
         let over = &casting_is_over;
         let (casting, codes) = (clients.cast(rate.into(), over, random), codes::cast_codes(platform, over));
         let judging = Box::pin(jury::send_scores(platform, minutes.unwrap_or(DEFAULT_DURATION) / 3, over));
+        let adding = Box::pin(late_tallies::add_tallies(platform, minutes.unwrap_or(DEFAULT_DURATION), over));
         let (codes, scores, ..) =
-            tokio::join!(Box::pin(codes), judging, casting, clients.publish_invalid_batches(over));
+            tokio::join!(Box::pin(codes), judging, adding, casting, clients.publish_invalid_batches(over));
         acknowledged.store(true, Ordering::Relaxed);
         (codes, scores)
     };
@@ -85,6 +86,7 @@ async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_k
     );
     let check_began = Instant::now();
     clients.check_results().await;
+    Box::pin(late_tallies::check_tallies(platform)).await;
     Box::pin(codes::check_codes(platform, codes)).await;
     Box::pin(jury::check_scores(platform, &scores)).await;
     println!("checked after {:?}", check_began.elapsed());

@@ -132,7 +132,9 @@ impl Clients {
         let expected = count_rows(definition, log);
         let compare = async |tally: &Service, condition: &str| {
             until(condition, SETTLE_TIMEOUT, || async {
-                let found = read_counters(&self.platform.get_json(tally, &format!("{name}/standings")).await?);
+                let mut found = read_counters(&self.platform.get_json(tally, &format!("{name}/standings")).await?);
+                // Tallies that were added later have a check of their own.
+                found.retain(|(tally, _), _| definition.find_tally(tally).is_some());
                 let differ: Vec<_> = expected.iter().filter(|(key, value)| found.get(key) != Some(value)).collect();
                 if found == expected {
                     Ok(())

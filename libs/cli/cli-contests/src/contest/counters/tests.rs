@@ -15,6 +15,7 @@ fn explain(logged: u64, in_counters: u64, expires: bool) -> String {
         logged_over_limit: 0,
         expires,
         differences: vec![],
+        gaps: BTreeMap::new(),
     };
     format!("{:?}", explain_difference("bands", &result))
 }

@@ -3,26 +3,27 @@
 use std::collections::BTreeSet;
 
 use contests::{
-    decimal::{self, MAX_DECIMALS},
-    definition::{DEFAULT_TEXT_LENGTH, MAX_INTEGER, MAX_SUMMED, MAX_TEXT_LENGTH, MAX_VALUES},
+    decimal,
+    definition::{DEFAULT_TEXT_LENGTH, MAX_TALLY_KEYS, MAX_TEXT_LENGTH, MAX_VALUES},
+    duration,
     spelling::{fold_accents, join_lines},
 };
+use document::amounts::{format_count, format_phrase};
 use serde_json::Value;
 
-/// Number of different values that are remembered per column: the highest default number of rows in a tally.
-const MAX_REMEMBERED: usize = 10_000;
-/// Fewest decimals of a decimal field. Their number cannot change after the first ballot.
-const MIN_DECIMALS: u8 = 2;
-/// Factor by which the limits of a number exceed the values in the file, at least.
-const ROOM: i64 = 100;
+use super::{
+    choices::split_choices,
+    numbers::{NumberSurvey, NumberType},
+};
+
 /// Characters of a value that a message shows.
 const MAX_SHOWN_LENGTH: usize = 40;
 /// Words in the names of columns with telephone numbers, in the languages of the voting pages.
 const PHONE_WORDS: [&str; 7] = ["phone", "telephone", "mobile", "tel", "telefono", "celular", "movil"];
 /// Fewest digits of a telephone number.
 const MIN_PHONE_DIGITS: usize = 7;
-/// Marks before decimals, or between thousands.
-const MARKS: [char; 2] = ['.', ','];
+/// Fewest rows from which consecutive numbers are taken for row numbers.
+const MIN_NUMBERED_ROWS: u64 = 4;
 
 /// Type of a field that takes all values of a column, and later ones.
 #[derive(Debug, PartialEq, Eq)]
@@ -34,12 +35,16 @@ pub enum FittingType {
     Flag,
     /// Lists of these values.
     Choices(Vec<String>),
-    /// Limits are whole numbers.
-    Number {
+    Number(NumberType),
+    Duration {
         decimals: u8,
-        min: i64,
-        max: i64,
     },
+}
+
+impl FittingType {
+    pub fn is_numeric(&self) -> bool {
+        matches!(self, Self::Number(_) | Self::Duration { .. })
+    }
 }
 
 /// What the values of a column have in common.
@@ -49,20 +54,22 @@ pub struct ColumnSurvey {
     pub heading: String,
     /// Number of ballots with a value.
     pub filled: u64,
-    /// Lowest and highest number, in units of [`MAX_DECIMALS`].
-    range: Option<(i128, i128)>,
-    decimals: u8,
-    /// For each of [`MARKS`]: true if it may separate thousands in some value.
-    may_group: [bool; 2],
-    /// For each of [`MARKS`]: true if it is certainly the decimal mark in some value.
-    marks_decimals: [bool; 2],
-    /// Number of values that are no numbers.
-    texts: u64,
-    /// The first of them.
+    numbers: NumberSurvey,
+    times: NumberSurvey,
+    /// True if a time has a colon, and so is no number.
+    has_clock: bool,
+    /// Number of marks for a missing number, and the first of them.
+    marks: u64,
+    first_mark: Option<String>,
+    /// First value that is no number, no time and no such mark.
     first_text: Option<String>,
+    /// True if a value is not the number after the one before it.
+    is_unordered: bool,
+    last_number: Option<u64>,
     flags: u64,
     has_lists: bool,
     longest: usize,
+    /// Different values, up to the most rows that a tally can have.
     different: BTreeSet<String>,
 }
 
@@ -81,10 +88,21 @@ impl ColumnSurvey {
         if text.is_empty() {
             return;
         }
+
         self.filled += 1;
         self.flags += u64::from(value.is_boolean());
-        if self.add_number(&text, value.is_number()).is_none() {
-            self.texts += 1;
+        let number = text.parse::<u64>().ok();
+        self.is_unordered |=
+            number.is_none_or(|own| self.last_number.map_or(own > 1, |last| own.checked_sub(last) != Some(1)));
+        self.last_number = number;
+
+        let is_number = self.numbers.add_number(&text, value.is_number());
+        let is_clock = self.times.add_time(&text) && text.contains(':');
+        self.has_clock |= is_clock;
+        if decimal::is_missing_mark(&text) {
+            self.marks += 1;
+            self.first_mark.get_or_insert_with(|| text.clone());
+        } else if !is_number && !is_clock {
             self.first_text.get_or_insert_with(|| text.chars().take(MAX_SHOWN_LENGTH).collect());
         }
         self.remember(text);
@@ -100,91 +118,131 @@ impl ColumnSurvey {
 
     fn remember(&mut self, text: String) {
         self.longest = self.longest.max(text.chars().count());
-        if self.different.len() < MAX_REMEMBERED && text.len() <= MAX_TEXT_LENGTH * 4 {
+        if self.different.len() < MAX_TALLY_KEYS && text.len() <= MAX_TEXT_LENGTH * 4 {
             self.different.insert(text);
         }
     }
 
-    /// Returns `None` if the text is no number. `007` and `+502…` are none, because they would lose characters.
-    fn add_number(&mut self, text: &str, is_json_number: bool) -> Option<()> {
-        let has_prefix = matches!(text.as_bytes(), [b'0', b'0'..=b'9', ..] | [b'+', ..]);
-        let parse = |decimals| Some((decimal::parse_typed(text, decimals)?, decimals));
-        let (units, decimals) = (0..=MAX_DECIMALS).find_map(parse).filter(|_| !has_prefix)?;
-        let number = i128::from(units) * i128::from(decimal::scale(MAX_DECIMALS - decimals));
-        let (low, high) = self.range.unwrap_or((number, number));
-        self.range = Some((low.min(number), high.max(number)));
-        // `8.0` is a rating that happens to be whole.
-        let has_mark = text.contains(MARKS) && !text.contains(['e', 'E']);
-        self.decimals = self.decimals.max(decimals).max(u8::from(has_mark));
-        for (position, mark) in MARKS.into_iter().enumerate().filter(|(_, mark)| text.contains(*mark)) {
-            let may_group = !is_json_number && decimal::parse_grouped(text, mark).is_some();
-            self.may_group[position] |= may_group;
-            self.marks_decimals[position] |= !may_group;
-        }
-        Some(())
-    }
-
-    pub fn find_type(&self) -> FittingType {
+    /// `is_summed` says that a tally must be able to add up the values.
+    pub fn find_type(&self, is_summed: bool) -> FittingType {
         if self.has_lists && (1..=MAX_VALUES).contains(&self.different.len()) {
             return FittingType::Choices(self.different.iter().cloned().collect());
         }
         if self.flags > 0 && self.flags == self.filled {
             return FittingType::Flag;
         }
-        let max_length = (2 * self.longest).next_multiple_of(100).clamp(DEFAULT_TEXT_LENGTH, MAX_TEXT_LENGTH);
-        self.find_number_type().unwrap_or(FittingType::Text { max_length })
-    }
 
-    fn find_number_type(&self) -> Option<FittingType> {
-        let is_ambiguous = self.may_group.iter().zip(self.marks_decimals).any(|(groups, marks)| *groups && !marks);
-        let (low, high) = self.range.filter(|_| self.texts == 0 && !is_ambiguous)?;
-        let decimals = if self.decimals == 0 { 0 } else { self.decimals.max(MIN_DECIMALS) };
-        let largest =
-            low.unsigned_abs().max(high.unsigned_abs()).div_ceil(decimal::scale(MAX_DECIMALS).unsigned_abs().into());
-        let largest = i64::try_from(largest).ok()?;
-        // The lower limit allows an average.
-        let limits = [MAX_SUMMED, MAX_INTEGER].map(|units| units / decimal::scale(decimals));
-        let limit = limits.into_iter().find(|limit| largest <= *limit)?;
-        let max = (10_i64.pow(largest.max(1).ilog10() + 1) * ROOM).min(limit);
-        Some(FittingType::Number { decimals, min: if low < 0 { -max } else { 0 }, max })
-    }
-
-    /// Says why a column in which most values are numbers is a text all the same.
-    pub fn explain_text(&self) -> Option<String> {
-        let is_numeric = 2 * self.texts < self.filled && !self.has_lists && !self.is_personal();
-        match (&self.first_text, self.find_type()) {
-            _ if !is_numeric => None,
-            (Some(text), FittingType::Text { .. }) => {
-                Some(format!("`{text}` is no number; correct that cell, or remove a title above the heading"))
-            }
-            (None, FittingType::Text { .. }) => {
-                Some("its numbers are too long, or may have separators of thousands".to_owned())
-            }
-            _ => None,
+        let values = self.filled - self.marks;
+        if self.has_clock
+            && self.times.count == values
+            && let Some(decimals) = self.times.fit_time()
+        {
+            return FittingType::Duration { decimals };
         }
+        if self.numbers.count == values
+            && let Some(number) = self.numbers.fit_number(is_summed)
+        {
+            return FittingType::Number(number);
+        }
+
+        let is_list = |separator| self.first_text.is_some().then(|| split_choices(&self.different, separator))?;
+        if self.longest <= MAX_TEXT_LENGTH
+            && !self.is_personal()
+            && let Some(choices) = [';', ','].into_iter().find_map(is_list)
+            && choices.iter().all(|choice| choice.chars().count() <= DEFAULT_TEXT_LENGTH && !choice.contains(';'))
+        {
+            return FittingType::Choices(choices);
+        }
+
+        let max_length = (2 * self.longest).next_multiple_of(100).clamp(DEFAULT_TEXT_LENGTH, MAX_TEXT_LENGTH);
+        FittingType::Text { max_length }
+    }
+
+    /// Returns true if some ballots have no value of this type.
+    pub fn has_gaps(&self, field_type: &FittingType, ballots: u64) -> bool {
+        self.filled < ballots || (field_type.is_numeric() && self.marks > 0)
+    }
+
+    /// Returns the notes and warnings about how the column is read.
+    pub fn list_remarks(&self, field_type: &FittingType) -> Vec<String> {
+        let heading = &self.heading;
+        let mut remarks = Vec::new();
+        match field_type {
+            FittingType::Text { .. } => {
+                if let Some(reason) = self.explain_text() {
+                    remarks.push(format!("warning: `{heading}` is read as text, because {reason}"));
+                }
+                if split_choices(&self.different, '|').is_some() {
+                    remarks.push(format!(
+                        "warning: `{heading}` seems to have several choices per cell, but each cell counts as one; for a \
+                         field with `max_choices`, replace `|` by `;`"
+                    ));
+                }
+            }
+            FittingType::Choices(values) if !self.has_lists => {
+                let choices = format_count(values.len(), "choice");
+                remarks.push(format!(
+                    "note: `{heading}` has several of {choices} per cell; with `max_choices`, each counts in its own row"
+                ));
+            }
+            _ => {}
+        }
+
+        if let Some(mark) = self.first_mark.as_ref().filter(|_| field_type.is_numeric()) {
+            let cells = format_phrase(self.marks, "cell has", "cells have");
+            remarks.push(format!("note: in `{heading}`, {cells} a mark such as `{mark}`, which is read as no value"));
+        }
+        remarks
+    }
+
+    /// Says why a column in which most values are numbers or times is a text all the same.
+    pub fn explain_text(&self) -> Option<String> {
+        let numeric = self.numbers.count.max(self.times.count);
+        if 2 * numeric <= self.filled - self.marks || self.has_lists || self.is_personal() {
+            return None;
+        }
+
+        let expected = if self.has_clock { "time" } else { "number" };
+        Some(match &self.first_text {
+            Some(text) => format!("`{text}` is no {expected}; correct that cell, or remove a title above the heading"),
+            None if self.has_clock => "its times are too long, or mixed with other numbers".to_owned(),
+            None => "its numbers are too long, or may have separators of thousands".to_owned(),
+        })
+    }
+
+    /// Returns the words of the heading, in lower case and without accents. `movieId` has two.
+    pub fn list_words(&self) -> Vec<String> {
+        let mut spaced = String::new();
+        for character in self.heading.chars() {
+            if character.is_uppercase() && spaced.ends_with(char::is_lowercase) {
+                spaced.push(' ');
+            }
+            spaced.push(character);
+        }
+
+        let letters: String = fold_accents(&spaced).collect();
+        letters.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty()).map(str::to_owned).collect()
     }
 
     /// Returns true if the column seems to hold e-mail addresses or telephone numbers.
     pub fn is_personal(&self) -> bool {
-        let heading: String = fold_accents(&self.heading).collect();
         let is_address = |text: &String| {
             !text.contains(' ')
                 && text.split_once('@').is_some_and(|(user, host)| !user.is_empty() && host.contains('.'))
         };
-        let has_word = heading.split(|c: char| !c.is_alphabetic()).any(|word| PHONE_WORDS.contains(&word));
-        self.different.iter().any(is_address)
-            || (has_word
-                && self
-                    .different
-                    .iter()
-                    .any(|text| text.chars().filter(char::is_ascii_digit).count() >= MIN_PHONE_DIGITS))
+        let is_phone = |text: &String| text.chars().filter(char::is_ascii_digit).count() >= MIN_PHONE_DIGITS;
+        let has_word = self.list_words().iter().any(|word| PHONE_WORDS.contains(&word.as_str()));
+        self.different.iter().any(is_address) || (has_word && self.different.iter().any(is_phone))
     }
 
-    /// Returns the lowest and the highest number.
-    pub fn format_range(&self) -> Option<[String; 2]> {
-        let divisor = i128::from(decimal::scale(MAX_DECIMALS - self.decimals));
-        let format = |number: i128| Some(decimal::format(i64::try_from(number / divisor).ok()?, self.decimals));
-        self.range.and_then(|(low, high)| Some([format(low)?, format(high)?]))
+    /// Describes the values in the file.
+    pub fn describe_values(&self, field_type: &FittingType) -> String {
+        match field_type {
+            FittingType::Number(_) => self.numbers.format_range(decimal::format),
+            FittingType::Duration { .. } => self.times.format_range(duration::format),
+            FittingType::Choices(values) => format_count(values.len(), "value"),
+            FittingType::Text { .. } | FittingType::Flag => format_count(self.different.len(), "value"),
+        }
     }
 
     /// Returns the number of different values, up to a limit.
@@ -195,7 +253,12 @@ impl ColumnSurvey {
     /// Returns true if the values are choices of voters rather than times, names or comments, which seldom repeat.
     pub fn has_repeats(&self) -> bool {
         let different = self.different.len();
-        (1..MAX_REMEMBERED).contains(&different) && (self.has_lists || 4 * different as u64 <= 3 * self.filled)
+        (1..MAX_TALLY_KEYS).contains(&different) && (self.has_lists || 4 * different as u64 <= 3 * self.filled)
+    }
+
+    /// Returns true if the values count up from 0 or 1.
+    pub fn numbers_rows(&self) -> bool {
+        !self.is_unordered && self.filled >= MIN_NUMBERED_ROWS
     }
 
     /// Returns true if all values look like years, whose average interests nobody.

@@ -4,46 +4,40 @@ use std::{fmt::Write as _, path::Path};
 
 use cli_base::ui::{escape_controls, format_count};
 use contests::{
-    decimal,
-    definition::{COMMON_FIELDS, MAX_SUMMED, MAX_TITLE_LENGTH},
-    spelling::{fold_accents, join_lines},
+    definition::{DEFAULT_TALLY_KEYS, MAX_TALLY_KEYS, MAX_TITLE_LENGTH, Measure},
+    duration,
+    spelling::join_lines,
 };
 use serde_json::json;
 
 use super::{
     FileSurvey,
-    column::{ColumnSurvey, FittingType},
+    choices::count_fitting_choices,
+    column::FittingType,
+    numbers::NumberType,
+    plan::{ContestPlan, FittedField, FittedTally},
 };
-use crate::options::KindName;
+use crate::options::{InitOptions, KindName};
 
-/// Longest name of a field that is made from a heading. Leaves room for a number, and for `average_` in a tally's name.
-const MAX_NAME_LENGTH: usize = 29;
 /// Words that YAML reads as other types than text.
 const YAML_WORDS: [&str; 9] = ["true", "false", "null", "yes", "no", "y", "n", "on", "off"];
-
-/// Field of the new contest.
-struct FittedField<'a> {
-    name: String,
-    field_type: FittingType,
-    column: &'a ColumnSurvey,
-}
+/// Factor by which `max_keys` exceeds the keys in the file, if its limit allows.
+const KEY_ROOM: usize = 2;
 
 /// Returns the text of the file. Users' texts are JSON in it, so they stay texts.
-pub fn write_contest(name: &str, kind: KindName, ballots: &Path, survey: &FileSurvey) -> String {
-    let mut fields: Vec<FittedField<'_>> = Vec::new();
-    for column in &survey.columns {
-        let name = name_field(&column.heading, &fields);
-        fields.push(FittedField { name, field_type: column.find_type(), column });
-    }
+pub fn write_contest(options: &InitOptions, ballots: &Path, survey: &FileSurvey, plan: &ContestPlan<'_>) -> String {
+    let name = &options.name;
     let source = escape_controls(&join_lines(ballots.file_name().unwrap_or_default().to_string_lossy()));
     let count = format_count(survey.ballots, "ballot");
-    let kind = if kind == KindName::Votes { "votes" } else { "scores" };
+    let kind = if options.kind == KindName::Votes { "votes" } else { "scores" };
     let quoted =
         if name.starts_with(|c: char| c.is_ascii_digit()) { json!(name).to_string() } else { quote_word(name) };
-    let field_lines: String = fields.iter().map(|field| write_field(field, survey.ballots)).collect();
-    let (personal, public): (Vec<_>, Vec<_>) = fields.into_iter().partition(|field| field.column.is_personal());
-    let tally_lines = write_tallies(if public.is_empty() { &personal } else { &public });
-    let hidden: String = personal.iter().flat_map(|field| [", ".to_owned(), quote_word(&field.name)]).collect();
+
+    let field_lines: String = plan.fields.iter().map(|field| write_field(field, survey.ballots)).collect();
+    let tally_lines: String = plan.tallies.iter().map(|tally| write_tally(tally, &plan.fields)).collect();
+    let personal = plan.fields.iter().filter(|field| field.is_personal);
+    let hidden: String = personal.flat_map(|field| [", ".to_owned(), quote_word(&field.name)]).collect();
+
     format!(
         "\
 # Contest for the {count} in {source}. Create it with: marea contest apply {name}.yaml
@@ -67,72 +61,59 @@ hidden: [voter{hidden}]
     )
 }
 
-/// Returns a name that is made of the heading's letters and digits, and that no other field has.
-fn name_field(heading: &str, others: &[FittedField<'_>]) -> String {
-    let letters: String = fold_accents(heading).collect();
-    let words: Vec<&str> = letters.split(|c: char| !c.is_ascii_alphanumeric()).filter(|w| !w.is_empty()).collect();
-    let mut name = words.join("_");
-    if !name.starts_with(|c: char| c.is_ascii_lowercase()) {
-        name.insert_str(0, "field_");
-    }
-    name.truncate(MAX_NAME_LENGTH);
-    let name = name.trim_end_matches('_');
-    let is_free = |name: &String| !COMMON_FIELDS.contains(&name.as_str()) && others.iter().all(|f| f.name != *name);
-    let numbered = (2..).map(|number| format!("{name}_{number}"));
-    [name.to_owned()].into_iter().chain(numbered).find(is_free).expect("there are more numbers than fields")
-}
-
 fn quote_word(word: &str) -> String {
     if YAML_WORDS.contains(&word) { json!(word).to_string() } else { word.to_owned() }
 }
 
-fn write_field(FittedField { name, field_type, column }: &FittedField<'_>, ballots: u64) -> String {
+fn write_field(FittedField { name, field_type, column, .. }: &FittedField<'_>, ballots: u64) -> String {
     let mut keys = match field_type {
         FittingType::Text { max_length } => format!("type: string, max_length: {max_length}, ignore_case: true"),
         FittingType::Flag => r#"type: string, values: ["true", "false"]"#.to_owned(),
         FittingType::Choices(values) => {
-            format!("type: string, values: {}, max_choices: {}", json!(values), values.len())
+            let limit = count_fitting_choices(values);
+            format!("type: string, values: {}, max_choices: {limit}, ignore_case: true", json!(values))
         }
-        FittingType::Number { decimals: 0, min, max } => format!("type: integer, min: {min}, max: {max}"),
-        FittingType::Number { decimals, min, max } => {
-            format!("type: decimal, decimals: {decimals}, min: {min}, max: {max}")
+        FittingType::Number(NumberType { decimals: 0, min, max, .. }) => {
+            format!("type: integer, min: {min}, max: {max}")
         }
+        FittingType::Number(NumberType { decimals, min, max, rounds }) => {
+            let round = if *rounds { ", round: true" } else { "" };
+            format!("type: decimal, decimals: {decimals}{round}, min: {min}, max: {max}")
+        }
+        FittingType::Duration { decimals: duration::DEFAULT_DECIMALS } => "type: duration".to_owned(),
+        FittingType::Duration { decimals } => format!("type: duration, decimals: {decimals}"),
     };
+
     // The title lets ballots keep the name that the file has.
     if column.heading != *name {
         let title: String = join_lines(column.heading.trim().into()).chars().take(MAX_TITLE_LENGTH).collect();
         _ = write!(keys, ", title: {}", json!(title));
     }
-    if column.filled < ballots {
+    if column.has_gaps(field_type, ballots) {
         keys += ", optional: true";
     }
-    let seen = match (field_type, column.format_range()) {
-        (FittingType::Number { .. }, Some([low, high])) => format!("{low} to {high}"),
-        _ => format_count(column.count_different(), "value"),
-    };
-    format!("  {}: {{{keys}}}   # in the file: {seen}\n", quote_word(name))
+    format!("  {}: {{{keys}}}   # in the file: {}\n", quote_word(name), column.describe_values(field_type))
 }
 
-/// Counts by each text that repeats, and averages each number by the first of them.
-fn write_tallies(fields: &[FittedField<'_>]) -> String {
-    let texts = || fields.iter().filter(|field| !matches!(field.field_type, FittingType::Number { .. }));
-    let mut keys: Vec<&FittedField<'_>> = texts().filter(|field| field.column.has_repeats()).collect();
-    if keys.is_empty() {
-        let filled = texts().filter(|field| field.column.filled > 0);
-        keys.extend(filled.min_by_key(|field| field.column.count_different()).or(fields.first()));
+fn write_tally(tally: &FittedTally, fields: &[FittedField<'_>]) -> String {
+    let name = |field: usize| quote_word(&fields[field].name);
+    let mut keys = format!("by: [{}]", tally.by.iter().map(|field| name(*field)).collect::<Vec<_>>().join(", "));
+    keys += &match tally.measure {
+        Measure::Count => String::new(),
+        Measure::Sum(field) => format!(", sum: {}", name(field)),
+        Measure::Average(field) => format!(", average: {}", name(field)),
+        Measure::Best(field) => format!(", best: {}", name(field)),
+    };
+
+    if tally.is_ascending {
+        keys += ", order: ascending";
+    } else if tally.measure.field().is_some_and(|field| fields[field].is_time()) {
+        keys += ", order: descending";
     }
-    let mut lines: String =
-        keys.iter().map(|field| format!("  {0}: {{by: [{0}]}}\n", quote_word(&field.name))).collect();
-    let Some(first) = keys.first() else { return lines };
-    for FittedField { name, field_type, column } in fields.iter().filter(|field| field.name != first.name) {
-        let tally = format!("average_{name}");
-        if let FittingType::Number { decimals, max, .. } = field_type
-            && max * decimal::scale(*decimals) <= MAX_SUMMED
-            && !column.has_years()
-            && keys.iter().all(|key| key.name != tally)
-        {
-            _ = writeln!(lines, "  {tally}: {{by: [{}], average: {}}}", quote_word(&first.name), quote_word(name));
-        }
+
+    let max_keys = (KEY_ROOM * tally.keys).next_multiple_of(DEFAULT_TALLY_KEYS).min(MAX_TALLY_KEYS);
+    if max_keys > DEFAULT_TALLY_KEYS {
+        _ = write!(keys, ", max_keys: {max_keys}");
     }
-    lines
+    format!("  {}: {{{keys}}}\n", quote_word(&tally.name))
 }

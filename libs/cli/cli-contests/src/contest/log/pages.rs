@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, iter};
 
 use cli_base::{connect::RETRY_TIME, failure::Failure};
 use client::Client;
+use contests::export::{ExportCheck, REMOVED};
 use serde_json::{Map, Value, json};
 
 use crate::requests::check_answer;
@@ -11,7 +12,7 @@ use crate::requests::check_answer;
 /// Maximum number of ballots that the server returns at once.
 const MAX_PAGE: usize = 1_000;
 /// Keys of a ballot that say nothing about its voter.
-const ANONYMOUS_KEYS: [&str; 2] = ["fields", "verdict"];
+const ANONYMOUS_KEYS: [&str; 3] = ["fields", "verdict", REMOVED];
 
 /// A ballot as the log returns it.
 type LoggedBallot = Map<String, Value>;
@@ -26,6 +27,8 @@ pub struct Pages<'a> {
     is_secret: bool,
     cursor: Option<String>,
     has_ended: bool,
+    /// Completes and checks the ballots of an export.
+    pub check: Option<ExportCheck<'a>>,
 }
 
 impl<'a> Pages<'a> {
@@ -37,7 +40,7 @@ impl<'a> Pages<'a> {
         limit: usize,
         is_secret: bool,
     ) -> Self {
-        Self { client, contest, filters, left: limit, is_secret, cursor: None, has_ended: false }
+        Self { client, contest, filters, left: limit, is_secret, cursor: None, has_ended: false, check: None }
     }
 
     /// Returns the cursor of the page after those that were read.
@@ -50,10 +53,13 @@ impl<'a> Pages<'a> {
         if self.has_ended || self.left == 0 {
             return Ok(None);
         }
-        let ballots = match self.is_secret {
+        let mut ballots = match self.is_secret {
             true => self.read_anonymous().await?,
             false => self.request_page(self.left.min(MAX_PAGE)).await?,
         };
+        if let Some(check) = &mut self.check {
+            ballots.iter_mut().for_each(|ballot| check.complete_row(ballot));
+        }
         self.left = self.left.saturating_sub(ballots.len());
         Ok(Some(ballots))
     }

@@ -2,19 +2,19 @@
 
 use std::collections::HashMap;
 
-use document::{Reader, YamlMap, YamlValue};
+use document::{Node, Reader, YamlMap, YamlValue};
 
 use super::{
     super::{
         BallotField, CHOICE_SEPARATOR, COMMON_FIELDS, DEFAULT_TEXT_LENGTH, FieldType, MAX_EDITED_TEXTS, MAX_FIELDS,
-        MAX_INTEGER, MAX_TEXT_LENGTH, MAX_VALUES, TypedTexts,
+        MAX_INTEGER, MAX_SUMMED, MAX_TEXT_LENGTH, MAX_VALUES, TypedTexts,
     },
     parse_title,
 };
-use crate::{decimal, spelling::is_same_text};
+use crate::{decimal, duration, spelling::is_same_text};
 
 /// Keys of a field.
-const KEYS: [&str; 13] = [
+const KEYS: [&str; 14] = [
     "type",
     "title",
     "max_length",
@@ -28,9 +28,19 @@ const KEYS: [&str; 13] = [
     "renamed",
     "removed",
     "ignore_case",
+    "round",
 ];
 /// Default `decimals` of a decimal field.
 const DEFAULT_DECIMALS: u8 = 2;
+/// Names of the types, for messages.
+const TYPES: &str = "string, integer, decimal or duration";
+
+/// Meaning of a field's numbers.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Units {
+    pub(super) decimals: u8,
+    pub(super) is_duration: bool,
+}
 
 /// Returns the fields, or `None` if any of them has a problem.
 pub(super) fn read_fields(reader: &mut Reader, map: &YamlMap<'_>) -> Option<Vec<BallotField>> {
@@ -60,7 +70,7 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
     let field_type = read_type(reader, &map);
     let optional = map.get("optional").and_then(|at| reader.bool(at)).unwrap_or_default();
     let draw = map.get("draw").and_then(|at| reader.bool(at)).unwrap_or_default();
-    let (field_type, decimals) = field_type?;
+    let (field_type, Units { decimals, is_duration }) = field_type?;
     if draw && let Some(at) = map.get("draw") {
         if field_type.values().is_empty() {
             reader.report_problem(at, "contradiction", "only a field with `values` can be drawn");
@@ -68,6 +78,12 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
         if optional {
             reader.report_problem(at, "contradiction", "a drawn field is never missing; remove `optional`");
         }
+    }
+    let rounds = map.get("round").and_then(|at| reader.bool(at)).unwrap_or_default();
+    if let Some(at) = map.get("round")
+        && (decimals == 0 || is_duration)
+    {
+        reader.report_problem(at, "contradiction", "only a `decimal` can be rounded");
     }
     let max_choices = map.get("max_choices").and_then(|at| read_max_choices(reader, at, field_type.values()));
     let removed = map.get("removed").map(|at| read_removed(reader, at, field_type.values())).unwrap_or_default();
@@ -78,10 +94,13 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
         optional,
         draw,
         decimals,
+        is_duration,
+        rounds,
         max_choices,
         renamed: vec![],
         removed,
         ignores_case: map.get("ignore_case").and_then(|at| reader.bool(at)).unwrap_or_default(),
+        has_plain_quotes: false,
         typed: TypedTexts::default(),
     };
     if let Some(at) = map.get("renamed") {
@@ -174,47 +193,60 @@ pub(super) fn check_word(reader: &mut Reader, name: &str, at: &YamlValue<'_>) {
     }
 }
 
-/// Returns the type, and the number of decimals.
-fn read_type(reader: &mut Reader, map: &YamlMap<'_>) -> Option<(FieldType, u8)> {
+fn read_type(reader: &mut Reader, map: &YamlMap<'_>) -> Option<(FieldType, Units)> {
     const TEXT_KEYS: [&str; 7] = ["max_length", "values", "draw", "max_choices", "renamed", "removed", "ignore_case"];
-    let Some(at) = map.get("type") else { return reader.report_missing(map, "type", "string, integer or decimal") };
-    let (field_type, decimals, disallowed) = match reader.text(at)? {
-        "string" => (read_text_type(reader, map), 0, vec!["min", "max", "decimals"]),
-        "integer" => (read_number_type(reader, map, 0), 0, [&TEXT_KEYS[..], &["decimals"]].concat()),
-        "decimal" => {
-            let given = map.get("decimals").and_then(|at| reader.count(at, 1..=decimal::MAX_DECIMALS.into()));
-            let decimals = given.and_then(|given| u8::try_from(given).ok()).unwrap_or(DEFAULT_DECIMALS);
-            (read_number_type(reader, map, decimals), decimals, TEXT_KEYS.to_vec())
+    let Some(at) = map.get("type") else { return reader.report_missing(map, "type", TYPES) };
+    let whole = Units::default();
+    let (field_type, units, disallowed) = match reader.text(at)? {
+        "string" => (read_text_type(reader, map), whole, vec!["min", "max", "decimals"]),
+        "integer" => (read_number_type(reader, map, whole), whole, [&TEXT_KEYS[..], &["decimals"]].concat()),
+        name @ ("decimal" | "duration") => {
+            let is_duration = name == "duration";
+            let (fewest, default) = if is_duration { (0, duration::DEFAULT_DECIMALS) } else { (1, DEFAULT_DECIMALS) };
+            let given = map.get("decimals").and_then(|at| reader.count(at, fewest..=decimal::MAX_DECIMALS.into()));
+            let decimals = given.and_then(|given| u8::try_from(given).ok()).unwrap_or(default);
+            let units = Units { decimals, is_duration };
+            (read_number_type(reader, map, units), units, TEXT_KEYS.to_vec())
         }
         _ => {
-            reader.report_problem(at, "not_a_type", "expected string, integer or decimal");
+            reader.report_problem(at, "not_a_type", format!("expected {TYPES}"));
             return None;
         }
     };
     for at in disallowed.iter().filter_map(|key| map.get(key)) {
         reader.report_problem(at, "contradiction", "not allowed for a field of this type");
     }
-    Some((field_type?, decimals))
+    Some((field_type?, units))
 }
 
-fn read_number_type(reader: &mut Reader, map: &YamlMap<'_>, decimals: u8) -> Option<FieldType> {
+fn read_number_type(reader: &mut Reader, map: &YamlMap<'_>, units: Units) -> Option<FieldType> {
     let limit =
-        |reader: &mut Reader, key, default| map.get(key).map_or(Some(default), |at| read_units(reader, at, decimals));
-    let min = limit(reader, "min", -MAX_INTEGER);
-    let max = limit(reader, "max", MAX_INTEGER);
+        |reader: &mut Reader, key, default| map.get(key).map_or(Some(default), |at| read_units(reader, at, units));
+    let min = limit(reader, "min", if units.is_duration { 0 } else { -MAX_INTEGER });
+    let max = limit(reader, "max", if units.is_duration { MAX_SUMMED } else { MAX_INTEGER });
     let min = min?;
     let max = max?;
     if max < min
         && let Some(at) = map.get("max")
     {
-        let message = format!("expected at least `min`, which is {}", decimal::format(min, decimals));
+        let message = format!("expected at least `min`, which is {}", decimal::format(min, units.decimals));
         reader.report_problem(at, "contradiction", message);
     }
     Some(FieldType::Integer { min, max })
 }
 
-/// Parses a number of a field with this many decimals.
-pub(super) fn read_units(reader: &mut Reader, at: &YamlValue<'_>, decimals: u8) -> Option<i64> {
+/// Parses a number or a time of a field.
+pub(super) fn read_units(reader: &mut Reader, at: &YamlValue<'_>, units: Units) -> Option<i64> {
+    let Units { decimals, is_duration } = units;
+    if is_duration {
+        let text = match at.node {
+            Node::Text(text) => text.clone(),
+            _ => reader.number(at)?.to_string(),
+        };
+        let units = duration::parse(&text, decimals).filter(|units| *units <= MAX_INTEGER);
+        return units.or_else(|| reader.report_wrong_type(at, "a time such as 24:43, 1:07:45 or 58.31"));
+    }
+
     if decimals == 0 {
         return reader.integer(at, -MAX_INTEGER, MAX_INTEGER);
     }

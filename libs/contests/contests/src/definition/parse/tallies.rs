@@ -7,11 +7,16 @@ use super::{
         BallotField, Condition, DEFAULT_TALLY_KEYS, ExpectedValue, FieldType, MAX_SUMMED, MAX_TALLY_KEYS, Measure,
         Order, Tally,
     },
-    fields::{check_word, is_possible_text, read_units},
+    fields::{Units, check_word, is_possible_text, read_units},
     parse_title,
 };
 use crate::{decimal, spelling::normalized};
 
+/// Keys of a tally.
+const KEYS: [&str; 11] =
+    ["title", "by", "sum", "average", "best", "order", "where", "max_keys", "drop_extremes", "then", "min_ballots"];
+/// Highest `min_ballots`.
+const MAX_MIN_BALLOTS: u32 = 1_000_000;
 /// Maximum number of tallies of a contest, because each ballot updates all of them.
 const MAX_TALLIES: usize = 32;
 /// Maximum number of fields in a tally's key.
@@ -72,8 +77,7 @@ fn read_tally<'n>(
     fields: &[BallotField],
 ) -> Option<(Tally, YamlMap<'n>)> {
     check_word(reader, name, at);
-    let keys = ["title", "by", "sum", "average", "best", "order", "where", "max_keys", "drop_extremes", "then"];
-    let map = reader.map(at, &keys)?;
+    let map = reader.map(at, &KEYS)?;
     let title = map.get("title").and_then(|at| parse_title(reader, at));
     let by = match map.get("by") {
         Some(at) => read_positions(reader, at, fields),
@@ -92,14 +96,42 @@ fn read_tally<'n>(
     if let Some(at) = map.get("drop_extremes").filter(|_| drops_extremes && map.get("average").is_none()) {
         reader.report_problem(at, "contradiction", "`drop_extremes` requires `average`");
     }
-    let order = map.get("order").and_then(|at| reader.word(at, &["descending", "ascending"]));
-    let order = if order == Some(1) { Order::Ascending } else { Order::Descending };
+    let min_ballots = map.get("min_ballots").and_then(|at| reader.count(at, 1..=MAX_MIN_BALLOTS));
+    if let (Some(at), None) = (map.get("min_ballots"), map.get("average")) {
+        reader.report_problem(at, "contradiction", "`min_ballots` requires `average`");
+    }
+    let order = read_order(reader, at, &map, measure, fields);
     let conditions = map.get("where").map(|at| read_conditions(reader, at, fields)).unwrap_or_default();
     let limit = i64::try_from(MAX_TALLY_KEYS).expect("a small constant");
     let max_keys = map.get("max_keys").and_then(|at| reader.integer(at, 1, limit));
     let max_keys = max_keys.and_then(|keys| usize::try_from(keys).ok()).unwrap_or(DEFAULT_TALLY_KEYS);
     let name = name.to_owned();
-    Some((Tally { name, title, by, measure, order, then: vec![], drops_extremes, conditions, max_keys }, map))
+    let then = vec![];
+    Some((Tally { name, title, by, measure, order, then, drops_extremes, min_ballots, conditions, max_keys }, map))
+}
+
+/// By default, the best time is the shortest. A sum of times may be that of a race, or of hours of work.
+fn read_order(
+    reader: &mut Reader,
+    tally: &YamlValue<'_>,
+    map: &YamlMap<'_>,
+    measure: Measure,
+    fields: &[BallotField],
+) -> Order {
+    if let Some(at) = map.get("order") {
+        let is_ascending = reader.word(at, &["descending", "ascending"]) == Some(1);
+        return if is_ascending { Order::Ascending } else { Order::Descending };
+    }
+
+    match measure {
+        Measure::Best(field) if fields[field].is_duration => return Order::Ascending,
+        Measure::Sum(field) | Measure::Average(field) if fields[field].is_duration => {
+            let message = "the longest time wins; add `order: ascending` for the shortest, or `order: descending`";
+            reader.report_warning(tally, "unclear_order", message);
+        }
+        _ => {}
+    }
+    Order::Descending
 }
 
 /// Parses a list of field names into positions.
@@ -166,9 +198,10 @@ pub(super) fn read_conditions(reader: &mut Reader, at: &YamlValue<'_>, fields: &
 
 fn read_condition(reader: &mut Reader, name: &str, at: &YamlValue<'_>, fields: &[BallotField]) -> Option<Condition> {
     let field = find_position(reader, at, name, fields)?;
-    let BallotField { field_type, decimals, .. } = fields.get(field)?;
+    let &BallotField { ref field_type, decimals, is_duration, .. } = fields.get(field)?;
+    let own = Units { decimals, is_duration };
     let value = match (field_type, at.node) {
-        (FieldType::Integer { min, max }, _) if *decimals > 0 => match read_units(reader, at, *decimals)? {
+        (FieldType::Integer { min, max }, _) if decimals > 0 || is_duration => match read_units(reader, at, own)? {
             units if (*min..=*max).contains(&units) => ExpectedValue::Integer(units),
             _ => return reader.report_wrong_type(at, "a number that the field allows"),
         },

@@ -1,0 +1,108 @@
+//! Reads the files of `contest export`, which also have ballots that do not count.
+
+use std::collections::BTreeMap;
+
+use cli_base::{report, ui::format_count};
+use contests::export::{CURRENT, ExportedRow, REMOVED};
+use serde_json::Value;
+
+use super::{
+    Fields,
+    columns::{Column, ColumnNames},
+};
+
+/// Column with the fields whose choice or text is removed. No field can have this name.
+pub const REMOVED_COLUMN: &str = "removed.fields";
+
+/// Column that an export has in addition to the ballots' values.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ExportColumn {
+    Verdict,
+    Removed,
+    /// Value of this field after a rename.
+    Current(String),
+}
+
+/// Marks the columns of an export, if these are its names. A field may be called `verdict` or `time`, too, but then it
+/// has another column.
+pub fn find_export_columns(names: &[String], columns: &mut [Column], expected: &ColumnNames) {
+    let holds_no_field = |columns: &[Column], position: &usize| match &columns[*position] {
+        Column::Field(field) if expected.is_field(field) => {
+            columns.iter().filter(|other| **other == columns[*position]).count() > 1
+        }
+        _ => true,
+    };
+    let find = |columns: &[Column], name: &str| {
+        names.iter().position(|own| own == name).filter(|position| holds_no_field(columns, position))
+    };
+
+    let Some(verdict) = find(columns, "verdict") else { return };
+    columns[verdict] = Column::Export(ExportColumn::Verdict);
+    if let Some(time) = find(columns, "time") {
+        columns[time] = Column::Ignored;
+    }
+
+    for (name, column) in names.iter().zip(columns) {
+        match name.split_once('.') {
+            Some((CURRENT, field)) if expected.is_field(field) => {
+                *column = Column::Export(ExportColumn::Current(field.to_owned()));
+            }
+            _ if name == REMOVED_COLUMN => *column = Column::Export(ExportColumn::Removed),
+            _ => {}
+        }
+    }
+}
+
+impl ExportColumn {
+    /// Adds a cell to a row, as JSON has it.
+    pub fn add_cell(&self, row: &mut Fields, cell: String) {
+        match self {
+            Self::Verdict => drop(row.insert("verdict".to_owned(), cell.into())),
+            Self::Removed => drop(row.insert(REMOVED.to_owned(), cell.into())),
+            Self::Current(field) => row.entry(CURRENT).or_insert(Value::Null)[field] = cell.into(),
+        }
+    }
+}
+
+/// Turns the rows of an export into ballots.
+#[derive(Default)]
+pub struct ExportReader {
+    /// True if every ballot of the contest needs a voter.
+    needs_voters: bool,
+    /// Numbers of rows by the reason why they do not count.
+    skipped: BTreeMap<&'static str, u64>,
+}
+
+impl ExportReader {
+    pub fn new(needs_voters: bool) -> Self {
+        Self { needs_voters, ..Self::default() }
+    }
+
+    /// Returns `None` for a row that does not count. Where voters were hidden, each ballot gets one of its own, because
+    /// it has passed its voter's limit already.
+    pub fn read_row(&mut self, row: Fields, line: u64) -> Option<Fields> {
+        match ExportedRow::read(row) {
+            ExportedRow::Ballot(mut ballot) => {
+                if self.needs_voters && !ballot.contains_key("voter") {
+                    let name = ballot.get("id").and_then(Value::as_str).map_or_else(|| line.to_string(), str::to_owned);
+                    ballot.insert("voter".to_owned(), format!("exported-{name}").into());
+                }
+                Some(ballot)
+            }
+            ExportedRow::Skipped(reason) => {
+                *self.skipped.entry(reason).or_default() += 1;
+                None
+            }
+        }
+    }
+
+    /// Prints a note if rows were skipped.
+    pub fn report_skipped(&self) {
+        if self.skipped.is_empty() {
+            return;
+        }
+        let rows = format_count(self.skipped.values().sum::<u64>(), "row");
+        let reasons: Vec<String> = self.skipped.iter().map(|(reason, rows)| format!("{rows} {reason}")).collect();
+        report!("note: skipped {rows} of the export that did not count: {}", reasons.join(", "));
+    }
+}

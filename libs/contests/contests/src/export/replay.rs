@@ -1,0 +1,164 @@
+//! Makes an export fit a [copy](Definition::copy) of its contest, and reads its rows as ballots again.
+//!
+//! A row keeps its values as they were cast. Under `current`, it also has those that a rename has changed.
+
+use document::amounts::format_phrase;
+use serde_json::{Map, Value};
+
+use crate::{
+    Definition, Standings,
+    corrections::LogVerdict,
+    definition::{BallotField, CHOICE_SEPARATOR},
+};
+
+/// Key of a row's values that count under another name today.
+pub const CURRENT: &str = "current";
+/// Key of the list of a row's fields whose choice or text is removed.
+pub const REMOVED: &str = "removed";
+
+/// A row of `GET /contests/{contest}/ballots`, or a ballot.
+type Object = Map<String, Value>;
+
+/// Meaning of an exported row for a contest that it is cast in.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ExportedRow {
+    /// A ballot that counts.
+    Ballot(Object),
+    /// A row that does not count, with its verdict or `removed`.
+    Skipped(&'static str),
+}
+
+impl ExportedRow {
+    /// Returns true if an object is a row of an export, and not a ballot.
+    pub fn is_row(object: &Object) -> bool {
+        object.get("fields").is_some_and(Value::is_object) && object.get("verdict").is_some_and(Value::is_string)
+    }
+
+    /// Reads a row. One with an unknown verdict is a ballot, because a table of other origin may have such a column.
+    pub fn read(mut row: Object) -> Self {
+        let verdict = row.get("verdict").and_then(Value::as_str);
+        let known = LogVerdict::ALL.into_iter().find(|known| verdict == Some(known.as_str()));
+        match known {
+            Some(LogVerdict::Counted) if row.contains_key(REMOVED) => return Self::Skipped(REMOVED),
+            Some(LogVerdict::Counted) | None => {}
+            Some(other) => return Self::Skipped(other.as_str()),
+        }
+
+        let mut ballot = Object::new();
+        for key in ["fields", CURRENT] {
+            if let Some(Value::Object(values)) = row.remove(key) {
+                ballot.extend(values);
+            }
+        }
+        ballot.extend(["id", "voter"].into_iter().filter_map(|key| row.remove_entry(key)));
+        Self::Ballot(ballot)
+    }
+}
+
+/// Completes the rows of an export, and finds out whether a copy would get other standings from them.
+#[derive(Debug)]
+pub struct ExportCheck<'d> {
+    definition: &'d Definition,
+    /// Counted ballots that a copy skips, although a tally counts them.
+    removed: u64,
+    /// Counted ballots that a copy refuses.
+    invalid: u64,
+}
+
+impl<'d> ExportCheck<'d> {
+    /// Begins an export of this contest.
+    pub fn new(definition: &'d Definition) -> Self {
+        Self { definition, removed: 0, invalid: 0 }
+    }
+
+    /// Adds [`CURRENT`] and [`REMOVED`] to a row that needs them.
+    pub fn complete_row(&mut self, row: &mut Object) {
+        let mut current = Object::new();
+        let mut removed = row.get(REMOVED).and_then(Value::as_array).cloned().unwrap_or_default();
+        for field in self.definition.fields.iter().filter(|field| field.has_edits()) {
+            let Some(text) = row.get("fields").and_then(|fields| fields.get(&field.name)?.as_str()) else { continue };
+            match field.find_counted_text(text) {
+                None => removed.push(field.name.as_str().into()),
+                Some(counted) if counted != text => drop(current.insert(field.name.clone(), counted.into())),
+                Some(_) => {}
+            }
+        }
+
+        if !current.is_empty() {
+            row.insert(CURRENT.to_owned(), current.into());
+        }
+        if !removed.is_empty() {
+            row.insert(REMOVED.to_owned(), removed.clone().into());
+        }
+        self.check_row(row, &removed);
+    }
+
+    fn check_row(&mut self, row: &Object, removed: &[Value]) {
+        let definition = self.definition;
+        match ExportedRow::read(row.clone()) {
+            ExportedRow::Ballot(ballot) => {
+                let json = Value::Object(ballot).to_string();
+                if definition.parse_ballot(json.as_bytes(), Some("voter")).is_err() {
+                    self.invalid += 1;
+                }
+            }
+            ExportedRow::Skipped(REMOVED) => {
+                let is_removed = |field: &usize| removed.contains(&definition.fields[*field].name.as_str().into());
+                if definition.tallies.iter().any(|tally| !tally.by.iter().any(is_removed)) {
+                    self.removed += 1;
+                }
+            }
+            ExportedRow::Skipped(_) => {}
+        }
+    }
+
+    /// Returns the reasons why a copy would not get these standings, after all rows.
+    pub fn list_obstacles(&self, standings: Option<&Standings>) -> Vec<String> {
+        let definition = self.definition;
+        let mut obstacles = Vec::new();
+
+        let is_counted = |position| definition.tallies.iter().any(|tally| tally.list_used_fields().contains(&position));
+        let hidden = definition.fields.iter().enumerate().filter(|(_, field)| definition.is_hidden(&field.name));
+        let needed = hidden.filter(|(position, field)| !(field.optional || field.draw) || is_counted(*position));
+        let needed: Vec<String> = needed.map(|(_, field)| format!("`{}`", field.name)).collect();
+        if !needed.is_empty() {
+            obstacles.push(format!("it lacks hidden fields that ballots or rankings need: {}", needed.join(", ")));
+        } else if self.invalid > 0 {
+            let ballots = format_phrase(self.invalid, "ballot does", "ballots do");
+            obstacles.push(format!("{ballots} not fit the current fields"));
+        }
+
+        if self.removed > 0 {
+            let ballots = format_phrase(
+                self.removed,
+                "ballot has a removed choice and is",
+                "ballots have a removed choice and are",
+            );
+            obstacles.push(format!("{ballots} skipped, but other rankings count them"));
+        }
+        if definition.voters.every.is_some() && !definition.is_hidden("voter") {
+            obstacles.push("all ballots would fall into one period of `voters.every`".to_owned());
+        }
+        if definition.retention.is_some() {
+            obstacles.push("it lacks the ballots that `retention` has deleted".to_owned());
+        }
+        for (name, ranking) in standings.iter().flat_map(|standings| &standings.tallies) {
+            obstacles.extend(ranking.list_warnings().into_iter().map(|warning| format!("in `{name}`, {warning}")));
+        }
+        obstacles
+    }
+}
+
+impl BallotField {
+    /// Returns true if choices or texts are renamed or removed.
+    pub fn has_edits(&self) -> bool {
+        !self.renamed.is_empty() || !self.removed.is_empty()
+    }
+
+    /// Returns a logged text as it counts today; `None` if all of its choices are removed.
+    fn find_counted_text(&self, text: &str) -> Option<String> {
+        let kept = self.split_choices(text).filter(|choice| !self.is_removed(choice));
+        let names: Vec<&str> = kept.map(|choice| self.find_current_name(choice).unwrap_or(choice)).collect();
+        (!names.is_empty()).then(|| names.join(&CHOICE_SEPARATOR.to_string()))
+    }
+}

@@ -1,0 +1,115 @@
+//! Standings after a change of the contest, and in a copy that gets its export, against `marea up`.
+
+use serde_json::Value;
+
+use super::live::Live;
+use crate::program::ok;
+
+const RACE: &str = "name: race
+title: Race
+kind: scores
+fields:
+  club: {type: string, values: [Nort, South]}
+  runner: {type: string, ignore_case: true}
+  time: {type: duration, optional: true}
+voters: {max_ballots: 1}
+hidden: [voter]
+tallies:
+  clubs: {by: [club]}
+";
+const LATE_TALLIES: &str = "  fastest: {by: [runner], best: time}
+  means: {by: [club], average: time, order: ascending, min_ballots: 3}
+";
+const RESULTS: &str = "id,voter,club,runner,time
+1,a,Nort,O'Neil,24:43
+2,b,Nort,O’Neil,25:00
+3,c,Nort,Bp,1:07:45
+4,d,South,Cy,58.31
+5,e,South,Di,20:00
+6,a,South,Ed,10:00
+7,f,South,Flo,DNF
+";
+
+impl Live {
+    /// Returns the rankings of a contest as CSV, once this many of its ballots count and none is catching up.
+    fn list_rankings(&self, contest: &str, counted: u64) -> [String; 3] {
+        self.wait_for(&format!("contest standings {contest} -o json"), |ran| {
+            let standings = serde_json::from_str::<Value>(&ran.out).unwrap_or_default();
+            standings["totals"]["counted"] == counted && !ran.out.contains("catching_up")
+        });
+        ["clubs", "fastest", "means"]
+            .map(|tally| ok(self.run(&format!("contest standings {contest} --tally {tally} -o csv"))))
+    }
+}
+
+#[test]
+fn late_tallies_and_a_copy_from_each_export_equal_a_recount() {
+    let live = Live::start(&[]);
+    live.write("race.yaml", RACE);
+    live.write("race.csv", RESULTS);
+    ok(live.run("contest apply race.yaml"));
+    ok(live.run("cast race.csv"));
+    live.wait_for("contest log race -o name", |ran| ran.out.lines().count() == 7);
+    for edit in ["strike race --ballot 4 --yes", "rename race Nort North"] {
+        ok(live.run(&format!("contest {edit}")));
+    }
+
+    live.write("race.yaml", [RACE, LATE_TALLIES].concat());
+    let applied = live.run("contest apply race.yaml");
+    assert!(applied.code == 0 && !applied.err.contains("left out"), "{}", applied.err);
+    ok(live.run("contest rename race Bp Bo --field runner"));
+    live.wait_for("contest standings race --tally fastest", |ran| ran.out.contains("Bo"));
+
+    let rankings = live.list_rankings("race", 5);
+    let expected = [
+        "place,club,count\n1,North,3\n2,South,2\n",
+        "place,runner,best\n1,Di,20:00\n2,O'Neil,24:43\n3,Bo,1:07:45\n,Flo,\n",
+        "place,club,average,scores\n1,North,39:09.333,3\n,South,20:00,1\n",
+    ];
+    assert_eq!(rankings, expected);
+
+    for format in ["csv", "ndjson", "json"] {
+        let exported = live.run(&format!("contest export race --format {format}"));
+        assert_eq!(exported.err, "");
+        live.write(&format!("{format}.{format}"), exported.out);
+        ok(live.run(&format!("contest copy race {format}")));
+        let cast = live.run(&format!("cast {format}.{format}"));
+        assert!(cast.code == 0 && cast.err.contains("1 over_limit, 1 strike, 1 struck"), "{}", cast.err);
+        assert_eq!(live.list_rankings(format, 5), expected, "{format}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn apply_and_the_views_say_which_earlier_ballots_are_left_out() {
+    let live = Live::start(&[]);
+    let file = |tallies: &str| {
+        let fields = "{talk: {type: string}, mail: {type: string}}";
+        format!("name: talks\ntitle: Talks\nkind: votes\nfields: {fields}\nhidden: [mail]\ntallies: {{{tallies}}}\n")
+    };
+    live.write("talks.yaml", file("talks: {by: [talk]}"));
+    ok(live.run("contest apply talks.yaml"));
+    ok(live.run("vote talks talk=Tides mail=Ana@example.org"));
+    live.wait_for("contest standings talks", |ran| ran.out.contains("Tides"));
+    assert!(live.run("contest export talks").err.contains("lacks hidden fields that ballots or rankings need: `mail`"));
+
+    live.write("talks.yaml", file("mails: {by: [mail]}"));
+    let applied = live.run("contest apply talks.yaml");
+    assert!(
+        applied.err.contains("earlier ballots are left out of this ranking, because their field `mail` was hidden")
+    );
+
+    let warning = "1 earlier ballot is left out";
+    let table = live.wait_for("contest standings talks", |ran| ran.out.contains(warning));
+    assert!(!table.out.contains("example.org"), "{}", table.out);
+    assert!(live.run("contest standings talks -o csv").err.contains(warning));
+    for (path, text) in [
+        ("/standings/talks", warning),
+        ("/standings/talks/tallies/mails", warning),
+        ("/contests/talks/standings", warning),
+        ("/standings/talks?view=screen", "left out"),
+    ] {
+        let answer = testkit::http().get(format!("{}{path}", live.up.server)).send().await.expect("answered");
+        let page = answer.text().await.expect("a text");
+        assert!(page.contains(text), "{path}: {page}");
+    }
+}

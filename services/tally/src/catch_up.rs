@@ -1,0 +1,202 @@
+//! Completes the rankings that were added after the first ballots of a round, in the background. See
+//! [`contests::catch_up`].
+//!
+//! The counters show what is missing, so this work has no state of its own. Any process may begin or repeat it.
+
+mod pass;
+
+use std::{
+    collections::HashMap,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    sync::Arc,
+    time::Duration,
+};
+
+use contests::{ContestRevision, Definition, catch_up::Coverage, gate::ContestState};
+use jiff::Timestamp;
+use parking_lot::Mutex;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use self::pass::CatchUpPass;
+use crate::{
+    BatchCounter, StoreError,
+    counter_cache::{CountsSum, KnownCoverage, MAX_COUNTER_AGE},
+    definitions::CurrentContest,
+    lease::WorkLease,
+};
+
+/// One lease per round that all replicas may complete at the same time. A round's name decides which one it needs.
+const LEASES: [&str; 4] = ["catch-up-0", "catch-up-1", "catch-up-2", "catch-up-3"];
+/// Pause after a pass that has failed or added nothing. It doubles with each further one.
+const FIRST_RETRY_PAUSE: Duration = Duration::from_secs(1);
+const MAX_RETRY_PAUSE: Duration = Duration::from_mins(1);
+
+/// Finds out what the rankings of a round lack, and adds it.
+pub(crate) struct CatchUp {
+    counter: BatchCounter,
+    leases: [WorkLease; LEASES.len()],
+    stopping: CancellationToken,
+    /// Rounds that a task of this process is completing, each with a token that is cancelled at its end.
+    running: Mutex<HashMap<String, CancellationToken>>,
+    /// Revision and number of batches at the last regular check of each round.
+    checked: Mutex<HashMap<String, (ContestRevision, u64)>>,
+}
+
+impl CatchUp {
+    pub(crate) fn new(counter: &BatchCounter, stopping: &CancellationToken) -> Self {
+        Self {
+            leases: LEASES.map(|name| WorkLease::new(&counter.stores.ballots, name)),
+            counter: counter.clone(),
+            stopping: stopping.clone(),
+            running: Mutex::default(),
+            checked: Mutex::default(),
+        }
+    }
+
+    /// Frees the memory of the rounds that `keep` does not select.
+    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
+        self.checked.lock().retain(|log_name, _| keep(log_name));
+    }
+
+    /// Returns what these counts of a round lack, and starts to add it.
+    pub(crate) async fn check_counts(
+        self: &Arc<Self>,
+        contest: &CurrentContest,
+        sum: &CountsSum,
+    ) -> Result<Arc<Coverage>, StoreError> {
+        let coverage = self.read_coverage(contest, sum).await?;
+        if !coverage.is_complete() {
+            self.start(contest.log_name());
+        }
+        Ok(coverage)
+    }
+
+    /// Checks a round that nobody may be watching, unless it has the same definition and batches as the last time.
+    pub(crate) async fn check_if_changed(self: &Arc<Self>, log_name: &str, batches: u64) -> Result<(), StoreError> {
+        let Some(contest) = self.counter.definitions.read_round(log_name).await? else { return Ok(()) };
+        let state = (contest.definition.revision(), batches);
+        if self.checked.lock().get(log_name) == Some(&state) {
+            return Ok(());
+        }
+
+        let sum = self.counter.counter_cache.read_counts(log_name).await?;
+        self.check_counts(&contest, &sum).await?;
+        if sum.counts.totals.batches >= batches {
+            self.checked.lock().insert(log_name.to_owned(), state);
+        }
+        Ok(())
+    }
+
+    /// Returns true if this process is completing a round, or waits for another one that does.
+    pub(crate) fn is_running(&self, log_name: &str) -> bool {
+        self.running.lock().get(log_name).is_some_and(|ended| !ended.is_cancelled())
+    }
+
+    /// Returns true if any revision of a contest lacks one of its tallies, or has another limit per voter.
+    pub(crate) async fn may_have_gaps(&self, contest: &CurrentContest) -> Result<bool, StoreError> {
+        let revisions = self.read_revisions(contest).await?;
+        Ok(revisions.iter().any(|earlier| contest.definition.counts_differently_from(earlier)))
+    }
+
+    async fn read_revisions(&self, contest: &CurrentContest) -> Result<Vec<Arc<Definition>>, StoreError> {
+        let definitions = &self.counter.definitions;
+        let changes = definitions.read_changes(&contest.definition.name, contest.gate.edition).await?;
+        Ok(definitions.read_definitions(&contest.log_name(), changes.revisions.clone()).await?)
+    }
+
+    async fn read_coverage(&self, contest: &CurrentContest, sum: &CountsSum) -> Result<Arc<Coverage>, StoreError> {
+        let CurrentContest { definition, gate } = contest;
+        let revision = definition.revision();
+        let state = gate.state_at(&definition.open, Timestamp::now());
+        let is_closed = matches!(state, ContestState::Closed | ContestState::Withdrawn);
+        if let Some(known) = &*sum.coverage.lock()
+            && (known.revision, known.is_closed) == (revision, is_closed)
+        {
+            return Ok(known.coverage.clone());
+        }
+
+        let definitions = &self.counter.definitions;
+        let mut coverage = definitions.assess_coverage(contest, &sum.counts).await?;
+
+        // An upgrade alone must not change the result of a closed round.
+        if sum.counts.count_unsurveyed() > 0
+            && self.may_have_gaps(contest).await?
+            && (!is_closed || definitions.read_changes(&definition.name, gate.edition).await?.allows_recount)
+        {
+            let revisions = self.read_revisions(contest).await?;
+            coverage.await_survey(definition, &Vec::from_iter(revisions.iter().map(Arc::as_ref)), &sum.counts);
+        }
+
+        let coverage = Arc::new(coverage);
+        *sum.coverage.lock() = Some(KnownCoverage { revision, is_closed, coverage: coverage.clone() });
+        Ok(coverage)
+    }
+
+    /// Completes a round, even a closed one of an earlier version. The work continues if the caller stops waiting.
+    pub(crate) async fn complete_round(self: &Arc<Self>, contest: &CurrentContest) -> Result<(), StoreError> {
+        if !self.may_have_gaps(contest).await? {
+            return Ok(());
+        }
+
+        CatchUpPass::begin(&self.counter, contest).await?.survey_if_needed().await?;
+        sleep(MAX_COUNTER_AGE).await;
+        self.start(contest.log_name()).cancelled().await;
+        Ok(())
+    }
+
+    /// Starts the task for a round unless it runs. Returns a token that is cancelled at its end.
+    fn start(self: &Arc<Self>, log_name: String) -> CancellationToken {
+        let mut running = self.running.lock();
+        running.retain(|_, ended| !ended.is_cancelled());
+        let ended = running.entry(log_name.clone()).or_insert_with(|| {
+            let ended = self.stopping.child_token();
+            let (catch_up, task_ended) = (self.clone(), ended.clone());
+            tokio::spawn(async move {
+                let _also_after_a_panic = task_ended.clone().drop_guard();
+                task_ended.run_until_cancelled(Box::pin(catch_up.repeat_until_complete(&log_name))).await;
+            });
+            ended
+        });
+        ended.clone()
+    }
+
+    async fn repeat_until_complete(&self, log_name: &str) {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(log_name);
+        let lease = &self.leases[hash as usize % LEASES.len()];
+
+        let mut pause = FIRST_RETRY_PAUSE;
+        loop {
+            let written = match lease.hold(Box::pin(self.run_pass(log_name))).await {
+                Ok(None) => return,
+                Ok(Some(written)) => written,
+                Err(error) => {
+                    tracing::warn!(%error, contest = log_name, "earlier ballots not counted yet; trying again");
+                    0
+                }
+            };
+
+            if written > 0 {
+                pause = FIRST_RETRY_PAUSE;
+                sleep(MAX_COUNTER_AGE).await;
+            } else {
+                sleep(pause).await;
+                pause = MAX_RETRY_PAUSE.min(2 * pause);
+            }
+        }
+    }
+
+    /// Returns the number of entries that it has written; `None` if the round lacks nothing.
+    async fn run_pass(&self, log_name: &str) -> anyhow::Result<Option<u64>> {
+        let Some(contest) = self.counter.definitions.read_round(log_name).await? else { return Ok(None) };
+        let sum = self.counter.counter_cache.read_counts(log_name).await?;
+        let coverage = self.read_coverage(&contest, &sum).await?;
+        if coverage.is_complete() {
+            return Ok(None);
+        }
+
+        let written = CatchUpPass::begin(&self.counter, &contest).await?.run(&coverage).await?;
+        tracing::info!(contest = log_name, entries = written, "earlier ballots counted for later tallies");
+        Ok(Some(written))
+    }
+}

@@ -63,8 +63,8 @@ func evaluateQuery(response []byte, rootSelector string, columns []column) (rows
 				cells = append(cells, cell.Float())
 			case one.Type == "string" && cell.Type != gjson.Null && cell.Type != gjson.JSON:
 				cells = append(cells, cell.String())
-			case one.Type == "number" && !cell.Exists():
-				// A row may lack its place or a value.
+			case !cell.Exists() && (one.Type == "number" || one.Selector == "text" || one.Selector == "warning"):
+				// A row may lack its place or a value, and complete standings have no warning.
 				cells = append(cells, nil)
 			default:
 				return nil, fmt.Errorf("column %q finds no %s in %s", one.Selector, one.Type, element.Raw)

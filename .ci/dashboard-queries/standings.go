@@ -11,21 +11,25 @@ import (
 
 type standings struct {
 	State   string
+	Warning any
 	Totals  struct{ Counted float64 }
 	Tallies map[string]struct {
 		Rows         []row
 		WithoutValue []row `json:"without_value"`
+		Duration     bool
 	}
 }
 
 type row struct {
 	Key   []any
 	Value any
+	Text  any
 	Then  []struct{ Value any }
 }
 
 // compareWithStandings fails unless each row has the expected values. If the path has the parameter `tally`, these are
-// the key and the values of each row of this tally. Otherwise, one row has the number of ballots and the contest's state.
+// the key and the values of each row of this tally. Otherwise, one row has the number of ballots, the contest's state
+// and its warning.
 func compareWithStandings(rows [][]any, path string, response []byte) error {
 	var actual standings
 	if err := json.Unmarshal(response, &actual); err != nil {
@@ -36,6 +40,9 @@ func compareWithStandings(rows [][]any, path string, response []byte) error {
 		return err
 	}
 	expected := [][]any{{actual.Totals.Counted, actual.State}}
+	if actual.Warning != nil {
+		expected[0] = append(expected[0], actual.Warning)
+	}
 	isEmpty := actual.Totals.Counted == 0
 	if tally := address.Query().Get("tally"); tally != "" {
 		expected = nil
@@ -45,7 +52,11 @@ func compareWithStandings(rows [][]any, path string, response []byte) error {
 			all = append(all, actual.Tallies[tally].WithoutValue...)
 		}
 		for _, one := range all {
-			cells := append(one.Key, one.Value)
+			shown := one.Value
+			if actual.Tallies[tally].Duration {
+				shown = one.Text
+			}
+			cells := append(one.Key, shown)
 			for _, later := range one.Then {
 				cells = append(cells, later.Value)
 			}

@@ -41,6 +41,11 @@ impl LogVerdict {
         Self::Ruling(Ruling::Restore),
     ];
 
+    /// Returns the verdict with this name.
+    pub fn parse(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|verdict| verdict.as_str() == name)
+    }
+
     /// Returns the name, as in JSON.
     pub fn as_str(self) -> &'static str {
         match self {

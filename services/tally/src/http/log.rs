@@ -141,8 +141,7 @@ fn parse_time(name: &str, value: &str) -> Result<Timestamp, HttpError> {
 }
 
 fn parse_verdict(name: &str, value: &str) -> Result<LogVerdict, HttpError> {
-    let found = LogVerdict::ALL.into_iter().find(|verdict| verdict.as_str() == value);
-    found.ok_or_else(|| {
+    LogVerdict::parse(value).ok_or_else(|| {
         HttpError::invalid_parameter(name, "expected counted, over_limit, replaced, struck, strike or restore")
     })
 }

@@ -78,7 +78,8 @@ async fn ids_count_once_in_one_batch_and_in_several(harness: Harness) {
     let totals = counts.totals;
     assert_eq!((totals.counted, totals.duplicate, totals.conflicting), (3, 3, 1));
     // Both batches were in one round, so either `b` may count. The sum is the same: 3 votes, and a rank of 3 for each.
-    assert_eq!(counts.counters.values().sum::<i64>(), 3 + 9);
+    let of_tallies = counts.counters.iter().filter(|(name, _)| name.starts_with(char::is_alphabetic));
+    assert_eq!(of_tallies.map(|(_, amount)| amount).sum::<i64>(), 3 + 9);
     assert_eq!(totals.received(), 6);
     harness.expect_agreement().await;
 }

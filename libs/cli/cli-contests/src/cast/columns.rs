@@ -68,7 +68,8 @@ impl ExpectedColumns<'_> {
     /// Returns the required fields that no column holds, each between backticks.
     pub fn list_missing_fields(&self, columns: &[Column]) -> Vec<String> {
         let Some(definition) = self.definition() else { return vec![] };
-        let needs_voter = definition.voters.required && !columns.contains(&Column::Export(ExportColumn::Verdict));
+        let is_export = columns.iter().any(|column| matches!(column, Column::Export(_)));
+        let needs_voter = definition.voters.required && !is_export;
         let fields = definition.fields.iter().filter(|field| !field.optional && !field.draw);
         let required = fields.map(|field| field.name.as_str()).chain(needs_voter.then_some("voter"));
         let is_held = |name: &str| columns.iter().any(|column| matches!(column, Column::Field(held) if held == name));

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use cli_base::{report, ui::format_count};
-use contests::export::{CURRENT, ExportedRow, REMOVED};
+use contests::{
+    corrections::LogVerdict,
+    export::{CURRENT, ExportedRow, REMOVED},
+};
 use serde_json::Value;
 
 use super::{
@@ -17,7 +20,10 @@ pub const REMOVED_COLUMN: &str = "removed.fields";
 /// Column that an export has in addition to the ballots' values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExportColumn {
-    Verdict,
+    /// If the user has asked to skip it, it may have other values than verdicts.
+    Verdict {
+        is_ignored: bool,
+    },
     Removed,
     /// Value of this field after a rename.
     Current(String),
@@ -37,7 +43,7 @@ pub fn find_export_columns(names: &[String], columns: &mut [Column], expected: &
     };
 
     let Some(verdict) = find(columns, "verdict") else { return };
-    columns[verdict] = Column::Export(ExportColumn::Verdict);
+    columns[verdict] = Column::Export(ExportColumn::Verdict { is_ignored: columns[verdict] == Column::Ignored });
     if let Some(time) = find(columns, "time") {
         columns[time] = Column::Ignored;
     }
@@ -55,12 +61,23 @@ pub fn find_export_columns(names: &[String], columns: &mut [Column], expected: &
 
 impl ExportColumn {
     /// Adds a cell to a row, as JSON has it.
-    pub fn add_cell(&self, row: &mut Fields, cell: String) {
+    ///
+    /// # Errors
+    /// If the cell shows that the table is no export.
+    pub fn add_cell(&self, row: &mut Fields, cell: String) -> Result<(), String> {
         match self {
-            Self::Verdict => drop(row.insert("verdict".to_owned(), cell.into())),
+            Self::Verdict { .. } if LogVerdict::parse(&cell).is_some() => {
+                row.insert("verdict".to_owned(), cell.into());
+            }
+            Self::Verdict { is_ignored: true } => {}
+            Self::Verdict { is_ignored: false } => {
+                let advice = "if the table is no export of a contest, add --ignore-column verdict";
+                return Err(format!("verdict: this contest has no such field; {advice} [unknown_field]"));
+            }
             Self::Removed => drop(row.insert(REMOVED.to_owned(), cell.into())),
             Self::Current(field) => row.entry(CURRENT).or_insert(Value::Null)[field] = cell.into(),
         }
+        Ok(())
     }
 }
 

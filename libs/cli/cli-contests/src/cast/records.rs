@@ -291,7 +291,11 @@ fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
             Some(Column::Field(name)) => {
                 fields.insert(name.clone(), cell.into());
             }
-            Some(Column::Export(column)) => column.add_cell(&mut exported, cell),
+            Some(Column::Export(column)) => {
+                if let Err(problem) = column.add_cell(&mut exported, cell) {
+                    return Some(Err(problem));
+                }
+            }
             Some(Column::Ignored) => {}
             // pandas and R save the numbers of rows there.
             Some(Column::Unnamed) if at == 0 && cell.bytes().all(|byte| byte.is_ascii_digit()) => {}

@@ -31,14 +31,12 @@ pub enum ExportedRow {
 impl ExportedRow {
     /// Returns true if an object is a row of an export, and not a ballot.
     pub fn is_row(object: &Object) -> bool {
-        object.get("fields").is_some_and(Value::is_object) && object.get("verdict").is_some_and(Value::is_string)
+        object.get("fields").is_some_and(Value::is_object) && read_verdict(object).is_some()
     }
 
-    /// Reads a row. One with an unknown verdict is a ballot, because a table of other origin may have such a column.
+    /// Reads an object that [is a row](Self::is_row).
     pub fn read(mut row: Object) -> Self {
-        let verdict = row.get("verdict").and_then(Value::as_str);
-        let known = LogVerdict::ALL.into_iter().find(|known| verdict == Some(known.as_str()));
-        match known {
+        match read_verdict(&row) {
             Some(LogVerdict::Counted) if row.contains_key(REMOVED) => return Self::Skipped(REMOVED),
             Some(LogVerdict::Counted) | None => {}
             Some(other) => return Self::Skipped(other.as_str()),
@@ -53,6 +51,10 @@ impl ExportedRow {
         ballot.extend(["id", "voter"].into_iter().filter_map(|key| row.remove_entry(key)));
         Self::Ballot(ballot)
     }
+}
+
+fn read_verdict(row: &Object) -> Option<LogVerdict> {
+    LogVerdict::parse(row.get("verdict")?.as_str()?)
 }
 
 /// Completes the rows of an export, and finds out whether a copy would get other standings from them.

@@ -66,6 +66,7 @@ fn only_counted_ballots_change_counters() {
         ("rank_counts/B/5", 1),
         ("rank_sum/A", 8),
         ("rank_sum/B", 5),
+        (&format!("~b/{}", entry.revision), 3),
     ];
     assert_eq!(amounts, expected.map(|(k, v)| (k.to_owned(), v)).into());
 }
@@ -80,7 +81,7 @@ fn a_tally_includes_only_ballots_that_meet_its_conditions() {
     let batch = Batch::decode(&body).expect("sound");
     let entry = LedgerEntry::from_verdicts(&olympics, &batch, &[BallotVerdict::Counted; 2]).expect("fits");
     let tallies: Vec<_> = entry.increments.iter().map(|i| (i.tally.as_str(), i.amount)).collect();
-    assert_eq!(tallies, [("faculties", 1), ("losers", 1), ("medals", 1), ("participants", 2)]);
+    assert_eq!(tallies, [("faculties", 1), ("losers", 1), ("medals", 1), ("participants", 2), ("~b", 2)]);
 }
 
 #[test]
@@ -138,7 +139,9 @@ fn ballots_in_two_spellings_add_to_one_counter() {
     let entry = LedgerEntry::from_verdicts(&definition, &batch, &[BallotVerdict::Counted; 3]).expect("fits");
     let amounts: Vec<_> =
         entry.increments.iter().map(|i| (i.counter_name().replace(KEY_SEPARATOR, "/"), i.amount)).collect();
-    let expected = [("one/Ana", 1), ("one/José", 2), ("some/ñ", 2), ("two/Ana/ñ", 1), ("two/José/ñ", 2)];
+    let revision = format!("~b/{}", definition.revision());
+    let expected =
+        [("one/Ana", 1), ("one/José", 2), ("some/ñ", 2), ("two/Ana/ñ", 1), ("two/José/ñ", 2), (&revision, 3)];
     assert_eq!(amounts, expected.map(|(counter, amount)| (counter.to_owned(), amount)));
 }
 

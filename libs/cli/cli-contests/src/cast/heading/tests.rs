@@ -104,7 +104,8 @@ fn a_title_or_comments_above_the_heading_are_skipped_but_never_a_ballot() {
 #[test]
 fn the_fields_of_an_export_are_recognized_even_if_they_have_the_names_of_other_columns() {
     let heading = read("time,fields.song,verdict\n", &["time", "verdict"]).expect("an export");
-    assert_eq!(heading.columns, [Column::Ignored, Column::Field("song".to_owned()), Column::Ignored]);
+    let verdict = Column::Export(crate::cast::exported::ExportColumn::Verdict { is_ignored: true });
+    assert_eq!(heading.columns, [Column::Ignored, Column::Field("song".to_owned()), verdict]);
 }
 
 #[test]

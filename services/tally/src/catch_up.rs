@@ -15,7 +15,7 @@ use std::{
 use contests::{ContestRevision, Definition, catch_up::Coverage, gate::ContestState};
 use jiff::Timestamp;
 use parking_lot::Mutex;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use self::pass::CatchUpPass;
@@ -31,6 +31,10 @@ const LEASES: [&str; 4] = ["catch-up-0", "catch-up-1", "catch-up-2", "catch-up-3
 /// Pause after a pass that has failed or added nothing. It doubles with each further one.
 const FIRST_RETRY_PAUSE: Duration = Duration::from_secs(1);
 const MAX_RETRY_PAUSE: Duration = Duration::from_mins(1);
+/// Time for which a rebuild waits for the work.
+const REBUILD_TIMEOUT: Duration = Duration::from_mins(10);
+/// Time for which standings wait for the effects of a strike.
+const STRIKE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Finds out what the rankings of a round lack, and adds it.
 pub(crate) struct CatchUp {
@@ -102,7 +106,16 @@ impl CatchUp {
     async fn read_revisions(&self, contest: &CurrentContest) -> Result<Vec<Arc<Definition>>, StoreError> {
         let definitions = &self.counter.definitions;
         let changes = definitions.read_changes(&contest.definition.name, contest.gate.edition).await?;
-        Ok(definitions.read_definitions(&contest.log_name(), changes.revisions.clone()).await?)
+
+        let mut revisions = Vec::new();
+        for revision in &changes.revisions {
+            match definitions.read_definition(&contest.log_name(), *revision).await {
+                // A newer version may have stored it. If it has ballots, reading their coverage fails.
+                Err(blobs::Error::Corrupt { .. }) => {}
+                read => revisions.extend(read?),
+            }
+        }
+        Ok(revisions)
     }
 
     async fn read_coverage(&self, contest: &CurrentContest, sum: &CountsSum) -> Result<Arc<Coverage>, StoreError> {
@@ -141,8 +154,16 @@ impl CatchUp {
 
         CatchUpPass::begin(&self.counter, contest).await?.survey_if_needed().await?;
         sleep(MAX_COUNTER_AGE).await;
-        self.start(contest.log_name()).cancelled().await;
-        Ok(())
+        timeout(REBUILD_TIMEOUT, self.start(contest.log_name()).cancelled()).await.map_err(|_| {
+            StoreError::Interrupted("earlier ballots are still being counted; the standings show the progress".into())
+        })
+    }
+
+    /// Waits a moment for a round whose late tallies lack only strikes, because organizers look at once. Returns true if
+    /// it is complete.
+    pub(crate) async fn wait_for_strikes(self: &Arc<Self>, log_name: &str, coverage: &Coverage) -> bool {
+        let has_only_strikes = !coverage.untraced.is_empty() && coverage.missing.is_empty() && !coverage.awaits_survey;
+        has_only_strikes && timeout(STRIKE_TIMEOUT, self.start(log_name.to_owned()).cancelled()).await.is_ok()
     }
 
     /// Starts the task for a round unless it runs. Returns a token that is cancelled at its end.
@@ -196,7 +217,9 @@ impl CatchUp {
         }
 
         let written = CatchUpPass::begin(&self.counter, &contest).await?.run(&coverage).await?;
-        tracing::info!(contest = log_name, entries = written, "earlier ballots counted for later tallies");
+        if written > 0 {
+            tracing::info!(contest = log_name, entries = written, "earlier ballots counted for later tallies");
+        }
         Ok(Some(written))
     }
 }

@@ -82,7 +82,6 @@ impl VoterForgetter {
                 let revisions: Vec<&Definition> = revisions.iter().map(Arc::as_ref).collect();
                 let names = list_names(&contest.definition, &pending.voter);
                 let voter = Forgetting::new(&revisions, names, &pending.pseudonym);
-                let named = Forgetting::of_hidden_text(&revisions, &pending.voter);
                 for round in contest.gate.round.list_up_to() {
                     let log_name = round.name_log(&pending.contest);
                     let logged = self.stores.ballots.forget_voter(&log_name, &voter).await?;
@@ -90,13 +89,20 @@ impl VoterForgetter {
                         self.context.contest_records().in_edition(edition).mark_forgetful(name, round).await?;
                     }
                     forgotten.logged += logged;
-                    if !named.searched_fields.is_empty() {
-                        forgotten.logged += self.stores.ballots.forget_voter(&log_name, &named).await?;
-                    }
                     if revisions.iter().any(|revision| revision.voters.corrections) {
                         self.rewrite_ledger(&log_name, &voter, &pending.pseudonym).await?;
                     }
                 }
+
+                // The name of a voter may also be in the note of somebody else, but an address names one person.
+                let named = Forgetting::of_hidden_text(&revisions, &pending.voter);
+                if !named.searched_fields.is_empty() && (forgotten.logged == 0 || pending.voter.contains('@')) {
+                    for log_name in contest.list_log_names() {
+                        forgotten.by_hidden_text += self.stores.ballots.forget_voter(&log_name, &named).await?;
+                    }
+                    forgotten.logged += forgotten.by_hidden_text;
+                }
+
                 self.update_audit_log(name, pending, forgotten.logged).await?;
                 forgotten.erased_fields = voter.erased_fields.into_iter().collect();
                 forgotten.counted_fields = voter.counted_fields.into_iter().collect();

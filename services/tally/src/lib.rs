@@ -221,6 +221,7 @@ impl TallyService {
             sweeper: Sweeper::new(&eraser, &definitions, &rebuilder, &processes, settle_time),
             verifier: ContestVerifier {
                 stores: stores.clone(),
+                catch_up: standings.catch_up.clone(),
                 definitions: definitions.clone(),
                 ledger_contests,
                 processes,

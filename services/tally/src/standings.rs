@@ -95,9 +95,13 @@ impl StandingsReader {
         gate: &Gate,
     ) -> Result<StandingsData, StoreError> {
         let log_name = gate.name_log(&definition.name);
-        let sum = self.counter_cache.read_counts(&log_name).await?;
         let contest = CurrentContest { definition: definition.clone(), gate: gate.clone() };
-        let coverage = self.catch_up.check_counts(&contest, &sum).await?;
+        let mut sum = self.counter_cache.read_counts(&log_name).await?;
+        let mut coverage = self.catch_up.check_counts(&contest, &sum).await?;
+        if self.catch_up.wait_for_strikes(&log_name, &coverage).await {
+            sum = self.counter_cache.read_counts(&log_name).await?;
+            coverage = self.catch_up.check_counts(&contest, &sum).await?;
+        }
         let batches = sum.counts.totals.batches;
 
         let now = Timestamp::now();

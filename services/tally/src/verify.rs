@@ -16,6 +16,7 @@ use futures::TryStreamExt;
 use crate::{
     StoreError, Stores,
     audit::Auditor,
+    catch_up::CatchUp,
     completeness::CountingProcesses,
     definitions::DefinitionCache,
     ledger_contests::{LedgerContestCache, counter_slot},
@@ -51,6 +52,7 @@ struct TallyGaps {
 pub struct ContestVerifier {
     pub(crate) stores: Stores,
     pub(crate) definitions: Arc<DefinitionCache>,
+    pub(crate) catch_up: Arc<CatchUp>,
     pub(crate) ledger_contests: Arc<LedgerContestCache>,
     pub(crate) processes: Arc<CountingProcesses>,
     pub(crate) auditor: Arc<Auditor>,
@@ -79,6 +81,10 @@ impl ContestVerifier {
     /// Finds the earlier ballots that tallies lack, apart from those that the standings report as left out.
     async fn find_gaps(&self, log_name: &str) -> Result<TallyGaps, StoreError> {
         let Some(contest) = self.definitions.read_round(log_name).await? else { return Ok(TallyGaps::default()) };
+        if !self.catch_up.may_have_gaps(&contest).await? {
+            return Ok(TallyGaps::default());
+        }
+
         let mut counts = Counts::default();
         let mut survey = RevisionSurvey::default();
         let mut entries = self.stores.ballots.stream_entries(log_name, None);

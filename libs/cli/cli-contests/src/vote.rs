@@ -72,10 +72,14 @@ fn explain_refusal(error: Error, contest: &str, known: Option<&Contest>) -> Fail
     let faults: Vec<String> = refusal.rejected.iter().map(Rejected::fault).collect();
     let failure = Failure::failed(faults.join("\n"));
     let proof = known.and_then(|known| known.more.get("definition")?.pointer("/audience/voters")?.as_str());
-    let by_token = "or give --voter NAME and set MAREA_TOKEN to the token from `{marea} token create --scope ballots`";
+    let tenant = known.and_then(Contest::owner).unwrap_or("TENANT");
+    let by_token = format!(
+        "or give --voter NAME, and set MAREA_TOKEN to the token from `{{marea}} token create --tenant {tenant} --scope \
+         ballots --scope read`"
+    );
     match (first.field.as_str(), first.code.as_str(), proof) {
         ("voter", "missing" | "unknown_voter", Some("device")) => {
-            Failure::failed(format!("`{contest}` counts one vote per browser, so a command needs a token to vote"))
+            Failure::failed(format!("`{contest}` counts one vote per browser, so a command needs a token and a voter"))
                 .hint(format_args!("vote on the page /vote/{contest}, {by_token}"))
         }
         ("voter", "missing", Some("code")) | (_, "unknown_voter", _) => {

@@ -17,6 +17,7 @@ mod tests;
 mod values;
 
 pub use body::{BallotError, BallotResult, BodyError, JsonError};
+pub use check::split_at_commas;
 pub(crate) use check::{find_value_fault, missing_fault};
 
 pub use crate::spelling::MAX_VOTER_LENGTH;

@@ -73,16 +73,26 @@ impl Definition {
             let Some(position) = position.filter(|position| field.has_type_of(&earlier.fields[*position])) else {
                 return Err(Obstacle::NewField(name));
             };
-            if earlier.voters.corrections && is_kept(earlier, position) {
-                continue;
-            }
-            if earlier.is_hidden(&name) {
+            if earlier.is_withheld(position) {
                 return Err(Obstacle::HiddenField(name));
             }
-            additions.push(Addition::Field(name));
+            if !is_kept(earlier, position) {
+                additions.push(Addition::Field(name));
+            }
         }
 
         Ok(if earlier.voters.corrections { additions } else { vec![Addition::Tally(tally.name.clone())] })
+    }
+
+    /// Returns true if no later tally may count the values that ballots of this revision have in a field.
+    pub(crate) fn is_withheld(&self, field: usize) -> bool {
+        // With corrections, the counters have each value that a tally reads.
+        self.is_hidden(&self.fields[field].name) && !(self.voters.corrections && self.counts_field(field))
+    }
+
+    /// Returns true if any tally reads a field.
+    pub fn counts_field(&self, field: usize) -> bool {
+        self.tallies.iter().any(|tally| tally.list_used_fields().contains(&field))
     }
 
     /// Returns true if the rankings may lack ballots of an earlier revision, or count them under another limit.
@@ -131,10 +141,16 @@ impl Definition {
                 format!("earlier ballots that `retention` has deleted are left out of {}", from_log.join(", "));
             warnings.push(warn("tallies", message));
         }
-        if self.has_other_limit(earlier) {
+        if self.has_stricter_limit(earlier) {
             let message = "earlier ballots are left out of the new limit per voter: they count as they did before. To \
                            start again under this limit, clear the votes";
             warnings.push(warn("voters.max_ballots", message.to_owned()));
+        }
+        for name in earlier.hidden.iter().filter(|name| !self.is_hidden(name)) {
+            if name == "voter" || self.shows_field(name) {
+                let message = format!("the public log now also shows the `{name}` of earlier ballots");
+                warnings.push(document::Problem::warning("no_longer_hidden", message).at("hidden"));
+            }
         }
         warnings
     }

@@ -128,8 +128,11 @@ impl<'c> Corrections<'c> {
 
     /// Returns the counters that the tallies would have if only the current ballots had been cast.
     pub(crate) fn recount(&self, definition: &Definition) -> BTreeMap<String, i64> {
-        let ballots = || self.current.iter().map(|version| version.values.as_slice());
-        let increments = definition.tallies.iter().flat_map(|tally| count_tally(tally, &definition.fields, ballots()));
+        let increments = definition.tallies.iter().flat_map(|tally| {
+            let used = tally.list_used_fields();
+            let allowed = self.current.iter().filter(|version| !version.withheld.iter().any(|one| used.contains(one)));
+            count_tally(tally, &definition.fields, allowed.map(|version| version.values.as_slice()))
+        });
         increments.map(|increment| (normalized(&increment.counter_name()).into_owned(), increment.amount)).collect()
     }
 }

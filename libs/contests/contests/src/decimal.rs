@@ -13,10 +13,8 @@ const MAX_EXPONENT: usize = 18;
 /// Number of digits between two thousands separators.
 const GROUP_DIGITS: usize = 3;
 /// Marks for a missing number, in any letter case.
-const MISSING_MARKS: [&str; 18] = [
-    "NA", "N/A", "#N/A", "n.a.", "<NA>", "NaN", "null", "None", "\\N", "-", "--", "–", "—", "?", "DNF", "DNS", "DSQ",
-    "DQ",
-];
+const MISSING_MARKS: &str =
+    "NA N/A #N/A n.a. k.A. <NA> NaN null None \\N #DIV/0! #VALUE! ? - -- – — DNF DNS DNQ DSQ DQ NC Ret WD";
 
 /// Returns the number of units in 1.
 pub fn scale(decimals: u8) -> i64 {
@@ -54,9 +52,18 @@ pub fn parse_typed(text: &str, decimals: u8) -> Option<i64> {
     round(text, decimals).filter(|rounded| rounded.is_exact).map(|rounded| rounded.units)
 }
 
+/// Parses like [`round`], but refuses `1,200` if the units are too large for its last digit.
+pub fn parse_rounded(text: &str, decimals: u8) -> Option<i64> {
+    let is_ambiguous = usize::from(decimals) < GROUP_DIGITS && parse_grouped(text, ',').is_some();
+    if is_ambiguous && find_separator(text).is_none() {
+        return None;
+    }
+    round(text, decimals).map(|rounded| rounded.units)
+}
+
 /// Returns true if a trimmed text is one of the marks that programs and lists of results write for a missing number.
 pub fn is_missing_mark(text: &str) -> bool {
-    MISSING_MARKS.iter().any(|mark| mark.eq_ignore_ascii_case(text))
+    MISSING_MARKS.split(' ').any(|mark| mark.eq_ignore_ascii_case(text))
 }
 
 /// Returns `None` if digits may have been rounded away, and for `12.000`, which may be twelve thousand.

@@ -146,8 +146,8 @@ pub struct BallotField {
     pub optional: bool,
     /// True if a missing value is drawn at random from the listed values.
     pub draw: bool,
-    /// Number of decimals; 0 unless the type in the file is `decimal` or `duration`. Values and limits of such a field are integers,
-    /// in [units](crate::decimal) of its last decimal.
+    /// Number of decimals; 0 unless the type in the file is `decimal` or `duration`. Values and limits of such a field
+    /// are integers, in [units](crate::decimal) of its last decimal.
     pub decimals: u8,
     /// True if the numbers are seconds, which people read and write as [times](crate::duration).
     pub is_duration: bool,
@@ -172,7 +172,7 @@ impl BallotField {
         if self.is_duration {
             duration::parse(text, self.decimals)
         } else if self.rounds {
-            decimal::round(text, self.decimals).map(|rounded| rounded.units)
+            decimal::parse_rounded(text, self.decimals)
         } else {
             decimal::parse_typed(text, self.decimals)
         }

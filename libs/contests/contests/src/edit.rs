@@ -127,6 +127,22 @@ impl Definition {
         has_kept.then(|| changed.reparse()).transpose()
     }
 
+    /// Returns a warning for each listed choice that an earlier revision had removed.
+    pub fn warn_about_restored_choices(&self, earlier: &Self) -> Vec<Problem> {
+        let mut warnings = Vec::new();
+        for field in &self.fields {
+            let Some(before) = earlier.fields.iter().find(|before| before.name == field.name) else { continue };
+            for value in field.field_type.values().iter().filter(|value| before.is_removed(value)) {
+                let message = format!(
+                    "this brings back the removed choice `{value}`, with its ballots; to keep it out, move it from \
+                     `values` to `removed`"
+                );
+                warnings.push(Problem::warning("choice_restored", message).at(format!("fields.{}", field.name)));
+            }
+        }
+        warnings
+    }
+
     /// Changes a field without `values`. `edit` gets the field as it was, and the one to change.
     fn edit_typed_field(
         &self,

@@ -14,7 +14,7 @@ use crate::{
 pub const FORGOTTEN_PREFIX: &str = "forgotten-";
 
 /// Changes with which a contest forgets one voter.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Forgetting {
     /// New name for each name under which the voter's ballots may be logged.
     pub pseudonyms: BTreeMap<String, String>,
@@ -44,8 +44,7 @@ impl Forgetting {
         let (counted_fields, erased_fields) =
             hidden.partition(|name| revisions.iter().any(|revision| is_counted(revision, name)));
         let renames_judge = revisions.iter().any(|revision| revision.voters.is_jury);
-        let (hidden_text, searched_fields) = Default::default();
-        Self { pseudonyms, erased_fields, counted_fields, renames_judge, hidden_text, searched_fields }
+        Self { pseudonyms, erased_fields, counted_fields, renames_judge, ..Self::default() }
     }
 
     /// Returns the changes for the ballots that name a person in a hidden field, such as an e-mail address.
@@ -132,6 +131,5 @@ impl Forgetting {
 /// Returns true if tallies, corrections or later strikes need the values of a field.
 fn is_counted(definition: &Definition, name: &str) -> bool {
     let Some(field) = definition.field_position(name) else { return false };
-    definition.voters.per == Some(field)
-        || definition.tallies.iter().any(|tally| tally.list_used_fields().contains(&field))
+    definition.voters.per == Some(field) || definition.counts_field(field)
 }

@@ -83,7 +83,8 @@ impl ContestPage {
 
     fn find_tally<'a>(&'a self, rules: &'a Tally) -> Option<TitledTally<'a>> {
         let has_ballots = |ranking: &&Ranking| {
-            self.standings.totals.counted > 0 && ranking.rows.iter().any(|row| !row.is_only_listed)
+            let has_rows = ranking.rows.iter().any(|row| !row.is_only_listed);
+            self.standings.totals.counted > 0 && (has_rows || !ranking.list_warnings().is_empty())
         };
         let ranking =
             self.standings.tallies.get(&rules.name).filter(|_| !self.hides_standings()).filter(has_ballots)?;

@@ -28,7 +28,7 @@ pub fn tally(
     let content = html! {
         h1 { (standings.title) ": " (rules.caption()) }
         (section_links(&standings.contest, standings.state, Section::Tally))
-        @match ranking.filter(|ranking| ranking.total > 0) {
+        @match ranking.filter(|ranking| ranking.total > 0 || !ranking.list_warnings().is_empty()) {
             Some(ranking) => (render_ranking(standings, TitledTally { definition, rules, ranking }, key)),
             None => p.soft { "No ballots counted yet." },
         }

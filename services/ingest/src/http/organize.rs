@@ -92,11 +92,13 @@ pub(super) async fn put_contest(
     // A sender that names the revision knows its edits.
     if expected_revision.is_none()
         && let Ok(existing) = &existing
-        && let Some(kept) = definition.keep_edited_texts(&existing.definition).map_err(refuse_contest)?
     {
-        definition = kept;
-        let message = "earlier renames and removed texts stay; `marea contest rename` and `add-choice` take them back";
-        warnings.push(Problem::warning("edits_kept", message).at("fields"));
+        if let Some(kept) = definition.keep_edited_texts(&existing.definition).map_err(refuse_contest)? {
+            definition = kept;
+            let message = "earlier renames stay, and so do removals of typed texts; `marea contest rename` and `add-choice` take them back";
+            warnings.push(Problem::warning("edits_kept", message).at("fields"));
+        }
+        warnings.extend(definition.warn_about_restored_choices(&existing.definition));
     }
     let change = ContestChange {
         caller: &caller,

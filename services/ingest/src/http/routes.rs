@@ -46,8 +46,8 @@ enum Answers {
     /// A quorum of the broker has the ballots.
     #[response(status = 202)]
     Accepted(#[to_schema] CastAnswer),
-    /// The path is refused, or the body is empty, not JSON or not UTF-8. A stream ends at the first line that is not UTF-8; `accepted` and
-    /// `ids` describe the ballots before it.
+    /// The path is refused, or the body is empty, not JSON or not UTF-8. A stream ends at the first line that is not
+    /// UTF-8; `accepted` and `ids` describe the ballots before it.
     #[response(status = 400, content_type = "application/problem+json")]
     Malformed(#[to_schema] BallotProblem),
     /// The contest requires a token, and the request has none or an invalid one.

@@ -69,12 +69,10 @@ impl<'a> CatchUpPass<'a> {
         Ok(Self { counter, definition, log_name, counts, unwritten: vec![], unwritten_increments: 0, written: 0 })
     }
 
-    /// Does the first kind of work that is needed, because each changes what the next must do. Returns the number of
-    /// new entries.
+    /// Adds what the coverage lacks. Strikes wait for a later pass while batches lack their supplements. Returns the
+    /// number of new entries, without that of a survey.
     pub(super) async fn run(mut self, coverage: &Coverage) -> Result<u64, StoreError> {
-        if self.survey_if_needed().await? {
-            return Ok(self.written);
-        }
+        self.survey_if_needed().await?;
 
         if coverage.missing.is_empty() {
             for (batch, struck) in &coverage.untraced {
@@ -87,10 +85,10 @@ impl<'a> CatchUpPass<'a> {
         Ok(self.written)
     }
 
-    /// Counts the ballots of earlier versions by revision. Returns true if that was news.
-    pub(super) async fn survey_if_needed(&mut self) -> Result<bool, StoreError> {
+    /// Counts the ballots of earlier versions by revision.
+    pub(super) async fn survey_if_needed(&self) -> Result<(), StoreError> {
         if self.counts.count_unsurveyed() == 0 {
-            return Ok(false);
+            return Ok(());
         }
 
         let mut survey = RevisionSurvey::default();
@@ -99,9 +97,7 @@ impl<'a> CatchUpPass<'a> {
             survey.add_entry(&stored.entry);
         }
 
-        self.unwritten.extend(survey.finish());
-        self.flush().await?;
-        Ok(self.written > 0)
+        self.counter.count_supplements(survey.finish().as_slice()).await.map(drop)
     }
 
     async fn supplement_ledger(&mut self, coverage: &Coverage) -> Result<(), StoreError> {

@@ -175,7 +175,8 @@ pub async fn show_contest(
 ///
 /// Accounts for every accepted ballot, from one snapshot of the ledger: `received` is always counted + duplicate + over
 /// limit + replaced + struck + rulings, and once `settled`, `accepted` is `received` + dead + `lost`. It is not settled
-/// while a tally counts earlier ballots. With several instances, it may take a second or two to prove that no ballots are in flight.
+/// while a tally counts earlier ballots. With several instances, it may take a second or two to prove that no ballots
+/// are in flight.
 #[utoipa::path(
     get, path = "/contests/{contest}/audit", tag = "contests", operation_id = "audit",
     params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),

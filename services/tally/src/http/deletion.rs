@@ -152,8 +152,8 @@ fn require_ended(contest: CurrentContest) -> Result<CurrentContest, HttpError> {
 /// Forget a voter
 ///
 /// Replaces the voter's name by a random one in all rounds of a closed contest, and erases the hidden fields of the
-/// voter's ballots. In a jury, the field `judge` gets the new name too. Also erases the hidden fields of the ballots that
-/// have this text in one of them, such as an e-mail address. Counts, corrections and strikes stay.
+/// voter's ballots. In a jury, the field `judge` gets the new name too. If no voter has this name, or it is an e-mail
+/// address, erases the hidden fields of the ballots that have the text in one of them. Counts, corrections and strikes stay.
 ///
 /// Needs the scope `admin`, or `contests` for a contest of the token's tenant.
 #[utoipa::path(

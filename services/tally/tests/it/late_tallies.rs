@@ -192,6 +192,18 @@ async fn a_closed_round_of_an_earlier_version_changes_only_with_a_rebuild(mut ha
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_wider_limit_is_reported_only_if_the_earlier_one_has_refused_a_ballot() {
+    let mut harness = Harness::embedded("voters: {max_ballots: 1}").await;
+    harness.count(harness.batch(&[("1", "a", Some("ana"))])).await;
+    harness.redefine(|contest| contest["voters"]["max_ballots"] = json!(2)).await;
+    harness.count(harness.batch(&[("2", "b", Some("bo")), ("3", "b", Some("bo")), ("4", "b", Some("bo"))])).await;
+    assert_eq!(harness.wait_for_ranking("names").await, "b2 a1");
+
+    harness.redefine(|contest| contest["voters"]["max_ballots"] = json!(3)).await;
+    assert_eq!(harness.wait_for_ranking("names").await, "b2 a1 other_limit=2");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_tally_that_this_version_adds_counts_the_ballots_of_an_earlier_one_even_after_the_close() {
     let mut harness = Harness::embedded("open: {to: 2020-01-01T00:00:00Z}").await;
     harness.count_without_revision(harness.batch(&[("1", "a", None), ("2", "a", None)])).await;

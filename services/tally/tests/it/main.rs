@@ -7,6 +7,7 @@ mod cleared_votes;
 mod deleted_contests;
 mod final_standings;
 mod flaky_log;
+mod forgetting;
 mod harness;
 mod hidden_fields;
 mod http;

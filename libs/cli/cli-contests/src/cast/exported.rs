@@ -74,7 +74,9 @@ impl ExportColumn {
                 let advice = "if the table is no export of a contest, add --ignore-column verdict";
                 return Err(format!("verdict: this contest has no such field; {advice} [unknown_field]"));
             }
-            Self::Removed => drop(row.insert(REMOVED.to_owned(), cell.into())),
+            Self::Removed => {
+                row.insert(REMOVED.to_owned(), cell.into());
+            }
             Self::Current(field) => row.entry(CURRENT).or_insert(Value::Null)[field] = cell.into(),
         }
         Ok(())
@@ -84,7 +86,7 @@ impl ExportColumn {
 /// Turns the rows of an export into ballots.
 #[derive(Default)]
 pub struct ExportReader {
-    /// True if every ballot of the contest needs a voter.
+    /// True if every ballot of the contest needs a voter, and the file has no column for it.
     needs_voters: bool,
     /// Numbers of rows by the reason why they do not count.
     skipped: BTreeMap<&'static str, u64>,
@@ -120,6 +122,6 @@ impl ExportReader {
         }
         let rows = format_count(self.skipped.values().sum::<u64>(), "row");
         let reasons: Vec<String> = self.skipped.iter().map(|(reason, rows)| format!("{rows} {reason}")).collect();
-        report!("note: skipped {rows} of the export that did not count: {}", reasons.join(", "));
+        report!("note: skipped {rows} of the export that must not count: {}", reasons.join(", "));
     }
 }

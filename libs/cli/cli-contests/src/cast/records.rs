@@ -82,7 +82,11 @@ impl Records {
             FileFormat::Ndjson if !begins_with(&mut reader, b'[').map_err(failed)? => Source::Lines(reader),
             FileFormat::Ndjson | FileFormat::Json => Source::Array(read_array(reader).map_err(failed)?.into_iter()),
         };
-        let export = ExportReader::new(expected.definition().is_some_and(|definition| definition.voters.required));
+
+        let voter = Column::Field("voter".to_owned());
+        let has_voters = matches!(&source, Source::Table(_, heading) if heading.columns.contains(&voter));
+        let needs_voters = expected.definition().is_some_and(|definition| definition.voters.required);
+        let export = ExportReader::new(needs_voters && !has_voters);
         Ok(Self { source, names: expected.list_names(), export, line, file_bytes: file.bytes })
     }
 
@@ -263,11 +267,13 @@ fn survey_table(
             }
         }
     }
-    Ok(surveys.iter().map(|survey| survey.as_ref()?.find_separator()).collect())
+
+    let usual_mark = if heading.dialect.separators == b";" { ',' } else { '.' };
+    Ok(surveys.iter().map(|survey| survey.as_ref()?.find_separator(usual_mark)).collect())
 }
 
-/// Parses a row of a table, that of an export as its JSON. Returns `None` for an empty row. Ignored columns do not count: spreadsheets often have
-/// numbers or times there for rows without a ballot.
+/// Parses a row of a table, that of an export as its JSON. Returns `None` for an empty row. Ignored columns do
+/// not count: spreadsheets often have numbers or times there for rows without a ballot.
 fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
     // Joined tables repeat the heading.
     if text.trim_ascii() == heading.text.trim_ascii() {

@@ -31,9 +31,12 @@ impl NotationSurvey {
         }
     }
 
-    /// Returns the column's separator of thousands, if its cells agree on one.
-    pub fn find_separator(&self) -> Option<char> {
-        let separator = *self.separators.first()?;
-        (self.separators.len() == 1 && !self.decimal_marks.contains(&separator) && !self.has_texts).then_some(separator)
+    /// Returns the column's separator of thousands, if its cells agree on one. `usual_mark` is the decimal mark that
+    /// goes with the table's separator of cells: a column that certainly uses it has thousands at the other mark.
+    pub fn find_separator(&self, usual_mark: char) -> Option<char> {
+        let other_mark = if usual_mark == ',' { '.' } else { ',' };
+        let implied = self.decimal_marks.contains(&usual_mark).then_some(other_mark);
+        let separator = self.separators.first().copied().or(implied)?;
+        (self.separators.len() <= 1 && !self.decimal_marks.contains(&separator) && !self.has_texts).then_some(separator)
     }
 }

@@ -77,7 +77,7 @@ fn convert_number(value: Value, decimals: u8, notation: Notation) -> Result<Valu
 
     let units = match notation {
         Notation::Exact => decimal::parse_typed(&text, decimals),
-        Notation::Rounded => decimal::round(&text, decimals).map(|rounded| rounded.units),
+        Notation::Rounded => decimal::parse_rounded(&text, decimals),
         Notation::Time => duration::parse(&text, decimals),
     };
     units.map(|units| Value::from(decimal::to_json(units, decimals))).ok_or_else(|| {

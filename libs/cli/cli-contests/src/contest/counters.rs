@@ -63,6 +63,7 @@ fn print_comparison(contest: &str, result: &VerifyResult, ui: &mut Ui) -> Comman
     let word = match (result.agrees, result.lost) {
         (true, _) => ui.paint(Tone::Good, "agree"),
         (false, 1..) if !result.loss_accepted => ui.paint(Tone::Bad, "lack accepted ballots"),
+        (false, _) if !result.gaps.is_empty() => ui.paint(Tone::Bad, "lack earlier ballots in some tallies"),
         (false, _) => ui.paint(Tone::Bad, "do not agree"),
     };
     ui.print_line(format_args!("{contest}: ledger, log and counters {word}"))?;

@@ -92,7 +92,13 @@ pub async fn forget(client: &Client, name: &str, typed: &str, ui: &mut Ui) -> Co
             Failure::failed(escape_controls(&format!("the log of {name} has no ballot of `{typed}`"))).hint(hint)
         );
     }
-    Ok(ui.print_result(&forgotten, name, describe_forgotten(name, &forgotten))?)
+    ui.print_result(&forgotten, name, describe_forgotten(name, &forgotten))?;
+
+    if forgotten.logged == forgotten.by_hidden_text && forgotten.erased_fields.is_empty() {
+        return Err(Failure::failed("nothing was erased, because a tally uses each hidden field")
+            .hint(format_args!("to remove the text, delete the contest: `{{marea}} contest delete {name}`")));
+    }
+    Ok(())
 }
 
 /// Returns the voter in the logs of all rounds who has ever used this name, or has the code with this number.
@@ -119,10 +125,17 @@ async fn search_judge(client: &Client, contest: &str, last: Round, typed: &str) 
 
 fn describe_forgotten(
     contest: &str,
-    ForgottenVoter { logged, erased_fields, counted_fields }: &ForgottenVoter,
+    ForgottenVoter { logged, by_hidden_text, erased_fields, counted_fields }: &ForgottenVoter,
 ) -> String {
-    let entries = format_phrase(*logged, "entry", "entries");
-    let mut lines = vec![format!("forgot the person in {entries} of the log of {contest}")];
+    let mut lines = Vec::new();
+    if logged > by_hidden_text {
+        let entries = format_phrase(logged - by_hidden_text, "entry", "entries");
+        lines.push(format!("replaced the name by a random one in {entries} of the log of {contest}"));
+    }
+    if *by_hidden_text > 0 {
+        let ballots = format_phrase(*by_hidden_text, "ballot", "ballots");
+        lines.push(format!("found the text in a hidden field of {ballots} of {contest}"));
+    }
     if !erased_fields.is_empty() {
         lines.push(format!("erased the hidden fields: {}", erased_fields.join(", ")));
     }

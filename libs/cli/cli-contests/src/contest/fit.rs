@@ -207,7 +207,7 @@ impl FileSurvey {
 
     fn add_ballot(&mut self, ballot: &Fields, text: &[u8]) {
         self.ballots += 1;
-        let mut texts = ballot.values().filter_map(Value::as_str).map(|text| text.trim().trim_end_matches(':'));
+        let mut texts = ballot.values().filter_map(|value| Some(value.as_str()?.split([':', '(']).next()?.trim()));
         self.ends_with_total = texts.any(|text| TOTAL_WORDS.iter().any(|word| word.eq_ignore_ascii_case(text)));
         let mut values: Vec<(&String, &Value)> = ballot.iter().collect();
         if self.columns.is_empty() {

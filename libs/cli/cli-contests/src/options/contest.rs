@@ -199,7 +199,7 @@ pub struct RankingOptions {
     /// Rank by the average of this column.
     #[arg(long, value_name = "COLUMN", requires = "from", conflicts_with = "best")]
     pub average: Option<String>,
-    /// Rank by the best value of this column: the highest number, or the shortest time.
+    /// Rank by the best value of this column: the highest number, but the lowest time or place.
     #[arg(long, value_name = "COLUMN", requires = "from")]
     pub best: Option<String>,
     /// The lowest value wins.

@@ -47,6 +47,9 @@ pub struct ForgetCommand {
 pub struct ForgottenVoter {
     /// Entries in the logs of all rounds that named the person: ballots, and strikes of the voter.
     pub logged: u64,
+    /// Those of them that had the text in a hidden field, and keep their voter; absent if there are none.
+    #[serde(default, skip_serializing_if = "super::is_zero")]
+    pub by_hidden_text: u64,
     /// Hidden fields whose values are erased.
     pub erased_fields: Vec<String>,
     /// Hidden fields whose values stay, because counts depend on them.

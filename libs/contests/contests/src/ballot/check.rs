@@ -76,7 +76,7 @@ pub(super) fn join_choices(field: &BallotField, text: &str) -> Result<String, Ba
     check_characters(&field.name, text, 2 * MAX_TEXT_LENGTH)?;
     let mut chosen = Vec::new();
     for part in text.split(CHOICE_SEPARATOR).map(str::trim).filter(|part| !part.is_empty()) {
-        let items = || part.split(',').map(str::trim);
+        let items = || split_at_commas(part);
         // An exact list wins over a single choice in another spelling.
         let is_exact_list = field.find_choice(part).is_none() && items().all(|item| field.find_choice(item).is_some());
         match field.guess_choice(part).filter(|_| !is_exact_list) {
@@ -92,6 +92,20 @@ pub(super) fn join_choices(field: &BallotField, text: &str) -> Result<String, Ba
         return Err(BallotFault::new(&field.name, "too_many_choices", format!("expected at most {limit} choices")));
     }
     Ok(listed.join(&CHOICE_SEPARATOR.to_string()))
+}
+
+/// Splits a list at the commas outside of brackets, which belong to a choice such as `Fish (cod, haddock)`.
+pub fn split_at_commas(list: &str) -> impl Iterator<Item = &str> {
+    let mut depth = 0_usize;
+    let separates = move |character| {
+        match character {
+            '(' => depth += 1,
+            ')' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        character == ',' && depth == 0
+    };
+    list.split(separates).map(str::trim)
 }
 
 /// Lists the first ten values, so that the message stays short.

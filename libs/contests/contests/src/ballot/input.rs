@@ -27,7 +27,11 @@ pub(super) fn read_text<'a>(field: &BallotField, text: Cow<'a, str>) -> ValueRes
         FieldType::Text { max_length, .. } => fit_text(field, text, max_length).map(FieldValue::Text),
         FieldType::Integer { .. } => match field.parse_units(&text) {
             None if field.optional && decimal::is_missing_mark(&text) => Ok(FieldValue::Missing),
-            None if field.is_duration => read_units(field, None),
+            None if field.is_duration => {
+                let decimals = field.decimals;
+                let message = format!("expected a time such as 24:43, 1:07:45 or 58.31; `decimals` is {decimals}");
+                Err(BallotFault::new(&field.name, "wrong_type", message))
+            }
             None if field.decimals == 0 && decimal::has_thousands_separators(&text) => {
                 Err(wrong_type(field, "a number that may have thousands separators"))
             }

@@ -56,7 +56,7 @@ impl RankingGaps {
         }
         if self.other_limit > 0 {
             let ballots = format_phrase(self.other_limit, "earlier ballot is", "earlier ballots are");
-            sentences.push(format!("{ballots} left out of the current limit per voter, and counted without it"));
+            sentences.push(format!("{ballots} left out of the current limit per voter, and counted as before"));
         }
         if self.has_cut_ties {
             sentences.push("`max_keys` has cut a ranking that breaks the ties of this one".to_owned());
@@ -94,7 +94,7 @@ impl Coverage {
             earlier.push((*revision, ballots));
 
             // A wider limit matters only if it would have let a ballot through.
-            let has_refused = definition.has_other_limit(revision) && counts.totals.over_limit > 0;
+            let has_refused = definition.has_other_limit(revision) && counts.may_have_refused(revision.revision());
             if has_refused || definition.has_stricter_limit(revision) {
                 other_limit += ballots;
             }

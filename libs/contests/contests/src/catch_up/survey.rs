@@ -14,13 +14,24 @@ const REVISIONS: &str = "~b";
 /// Name of the counters with the ballots of each revision in those entries. They keep their highest amount, so any
 /// process may repeat a survey.
 const SURVEYED: &str = "^~b";
+/// Name of the counters with the ballots of each revision that were over their voter's limit.
+const REFUSED: &str = "~o";
 /// Names of the counters that add up to the number of an organizer's entries.
 const RULING_COUNTERS: [&str; 2] = [RULING_COUNT, RULINGS];
 
 /// Returns what an entry adds to the ballots of its revision.
-pub(crate) fn count_revision(entry: &LedgerEntry) -> Option<Increment> {
-    let amount = i64::try_from(entry.count_ballots()).ok().filter(|ballots| *ballots > 0)?;
-    Some(Increment { tally: REVISIONS.to_owned(), key: entry.revision.to_string(), amount })
+pub(crate) fn count_revision(entry: &LedgerEntry) -> Vec<Increment> {
+    let mut increments = Vec::new();
+    for (name, ballots) in [(REVISIONS, entry.count_ballots()), (REFUSED, entry.over_limit)] {
+        if ballots > 0 {
+            increments.push(Increment {
+                tally: name.to_owned(),
+                key: entry.revision.to_string(),
+                amount: ballots as i64,
+            });
+        }
+    }
+    increments
 }
 
 impl LedgerEntry {
@@ -41,6 +52,14 @@ impl Counts {
             }
         }
         ballots
+    }
+
+    /// Returns true if a revision may have refused a ballot for its voter's limit.
+    pub(super) fn may_have_refused(&self, revision: ContestRevision) -> bool {
+        let known: i64 = list_counters(&self.counters, REFUSED).map(|(_, amount)| amount).sum();
+        let revision = revision.to_string();
+        known.unsigned_abs() < self.totals.over_limit
+            || list_counters(&self.counters, REFUSED).any(|(key, _)| key == revision)
     }
 
     /// Returns the number of ballots whose revision only a [`RevisionSurvey`] can tell.

@@ -60,8 +60,9 @@ pub fn round(text: &str, decimals: u8) -> Option<Rounded> {
 
     // Zeros on both sides put the end of the units within the digits.
     let end = whole.len() as isize + isize::from(exponent) + isize::from(decimals);
-    let padded = format!("{}{digits:0<1$}", "0".repeat(end.min(0).unsigned_abs()), end.max(0).unsigned_abs());
-    let (kept, dropped) = padded.split_at(end.max(0).unsigned_abs());
+    let (leading, end) = (end.min(0).unsigned_abs(), end.max(0).unsigned_abs());
+    let padded = "0".repeat(leading) + &digits + &"0".repeat(end.saturating_sub(digits.len()));
+    let (kept, dropped) = padded.split_at(end);
 
     let mut units: i64 = format!("0{kept}").parse().ok()?;
     if dropped.starts_with(['5', '6', '7', '8', '9']) {

@@ -46,5 +46,8 @@ fn exponents_and_long_fractions_are_rounded_to_the_nearest_unit() {
     assert_eq!(["1.5e-1", "1e+05", "2.50"].map(|text| round(text, 2)), [15, 10_000_000, 250].map(exact));
     assert_eq!(["4.333333333", "-0.005", "1e-9", "9,999"].map(|text| round(text, 2)), [433, -1, 0, 1_000].map(near));
     assert_eq!(["", "e5", "1e", "1e999", "1e300", "NaN", "1.2.3"].map(|text| round(text, 2)), [None; 7]);
+    assert_eq!(round(&format!("{}e324", "1".repeat(70_000)), 2), None);
+    assert_eq!(["1,200", "1,200,300", "1,2"].map(|text| parse_rounded(text, 1)), [None, Some(12_003_000), Some(12)]);
+    assert!(is_missing_mark("\\N") && is_missing_mark("dnf") && !is_missing_mark(""));
     assert_eq!([parse_typed("1.5e-1", 2), parse_typed("1.5e-2", 2), parse_typed("1e+05", 0)], [Some(15), None, None]);
 }

@@ -21,8 +21,8 @@ impl BallotField {
     }
 
     /// Returns the listed value that a client means: as [`Self::find_choice`], or the only one that differs in letter
-    /// case or accents, or with `ignore_case` in spacing or quotes. Stored ballots must not be read by this rule, because a later
-    /// value can change its answer.
+    /// case or accents, or with `ignore_case` in spacing or quotes. Stored ballots must not be read by this rule,
+    /// because a later value can change its answer.
     pub fn guess_choice(&self, text: &str) -> Option<&str> {
         let lacks_only_accents =
             |name: &str| fold_letters(name).eq(fold_letters(text)) || fold_accents(name).eq(fold_letters(text));

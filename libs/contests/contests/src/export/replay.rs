@@ -2,6 +2,8 @@
 //!
 //! A row keeps its values as they were cast. Under `current`, it also has those that a rename has changed.
 
+use std::{collections::HashSet, hash::BuildHasher as _};
+
 use document::amounts::format_phrase;
 use serde_json::{Map, Value};
 
@@ -9,6 +11,7 @@ use crate::{
     Definition, Standings,
     corrections::LogVerdict,
     definition::{BallotField, CHOICE_SEPARATOR},
+    spelling::straighten_quotes,
 };
 
 /// Key of a row's values that count under another name today.
@@ -65,12 +68,17 @@ pub struct ExportCheck<'d> {
     removed: u64,
     /// Counted ballots that a copy refuses.
     invalid: u64,
+    /// Digests of the ids of counted ballots, and the number of those whose id another one has.
+    ids: HashSet<u64>,
+    shared_ids: u64,
+    /// True if a copy may merge texts that this contest keeps apart.
+    has_typographic_quotes: bool,
 }
 
 impl<'d> ExportCheck<'d> {
     /// Begins an export of this contest.
     pub fn new(definition: &'d Definition) -> Self {
-        Self { definition, removed: 0, invalid: 0 }
+        Self { definition, removed: 0, invalid: 0, ids: HashSet::new(), shared_ids: 0, has_typographic_quotes: false }
     }
 
     /// Adds [`CURRENT`] and [`REMOVED`] to a row that needs them.
@@ -81,7 +89,9 @@ impl<'d> ExportCheck<'d> {
             let Some(text) = row.get("fields").and_then(|fields| fields.get(&field.name)?.as_str()) else { continue };
             match field.find_counted_text(text) {
                 None => removed.push(field.name.as_str().into()),
-                Some(counted) if counted != text => drop(current.insert(field.name.clone(), counted.into())),
+                Some(counted) if counted != text => {
+                    current.insert(field.name.clone(), counted.into());
+                }
                 Some(_) => {}
             }
         }
@@ -99,6 +109,17 @@ impl<'d> ExportCheck<'d> {
         let definition = self.definition;
         match ExportedRow::read(row.clone()) {
             ExportedRow::Ballot(ballot) => {
+                if let Some(id) = ballot.get("id").and_then(Value::as_str)
+                    && !self.ids.insert(self.ids.hasher().hash_one(id))
+                {
+                    self.shared_ids += 1;
+                }
+                if !definition.has_plain_quotes() {
+                    let fields = definition.fields.iter().filter(|field| field.merges_spellings());
+                    let mut texts = fields.filter_map(|field| ballot.get(&field.name)?.as_str());
+                    self.has_typographic_quotes |= texts.any(|text| straighten_quotes(text) != text);
+                }
+
                 let json = Value::Object(ballot).to_string();
                 if definition.parse_ballot(json.as_bytes(), Some("voter")).is_err() {
                     self.invalid += 1;
@@ -119,9 +140,9 @@ impl<'d> ExportCheck<'d> {
         let definition = self.definition;
         let mut obstacles = Vec::new();
 
-        let is_counted = |position| definition.tallies.iter().any(|tally| tally.list_used_fields().contains(&position));
         let hidden = definition.fields.iter().enumerate().filter(|(_, field)| definition.is_hidden(&field.name));
-        let needed = hidden.filter(|(position, field)| !(field.optional || field.draw) || is_counted(*position));
+        let needed =
+            hidden.filter(|(position, field)| !(field.optional || field.draw) || definition.counts_field(*position));
         let needed: Vec<String> = needed.map(|(_, field)| format!("`{}`", field.name)).collect();
         if !needed.is_empty() {
             obstacles.push(format!("it lacks hidden fields that ballots or rankings need: {}", needed.join(", ")));
@@ -137,6 +158,13 @@ impl<'d> ExportCheck<'d> {
                 "ballots have a removed choice and are",
             );
             obstacles.push(format!("{ballots} skipped, but other rankings count them"));
+        }
+        if self.shared_ids > 0 {
+            let ballots = format_phrase(self.shared_ids, "ballot has", "ballots have");
+            obstacles.push(format!("{ballots} the id of another tenant's ballot, and would be taken for a repeat"));
+        }
+        if self.has_typographic_quotes {
+            obstacles.push("a new contest takes typographic quotes and dashes for plain ones".to_owned());
         }
         if definition.voters.every.is_some() && !definition.is_hidden("voter") {
             obstacles.push("all ballots would fall into one period of `voters.every`".to_owned());

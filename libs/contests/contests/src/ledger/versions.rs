@@ -19,6 +19,9 @@ pub const RULINGS: &str = "!!";
 /// Maximum number of these per round.
 pub const MAX_RULINGS: usize = 10_000;
 
+/// Takes the place of a field's name in a key, before the name of a field that no tally may count.
+const WITHHELD: &str = "~h";
+
 /// One accepted copy of a ballot.
 #[derive(Debug, Clone)]
 pub struct BallotVersion<'c> {
@@ -30,12 +33,15 @@ pub struct BallotVersion<'c> {
     pub voter: &'c str,
     /// One value per field of the definition, with the current names of choices.
     pub values: Vec<FieldValue<'c>>,
+    /// Positions of the fields that were hidden from tallies when it was cast.
+    pub(crate) withheld: Vec<usize>,
 }
 
 /// Returns the counters of a batch. A duplicate has the amount 0. It is needed because the log may get a repeat before
 /// its original, and only the original's time counts.
 pub(super) fn list_versions(definition: &Definition, batch: &Batch<'_>, verdicts: &[BallotVerdict]) -> Vec<Increment> {
     let kept: Vec<usize> = (0..definition.fields.len()).filter(|field| is_kept(definition, *field)).collect();
+    let withheld: Vec<usize> = (0..definition.fields.len()).filter(|field| definition.is_withheld(*field)).collect();
     let to_increment = |(position, (ballot, verdict)): (usize, (&DecodedBallot<'_>, &BallotVerdict))| {
         let amount = match verdict {
             BallotVerdict::Counted => 1,
@@ -55,6 +61,9 @@ pub(super) fn list_versions(definition: &Definition, batch: &Batch<'_>, verdicts
             };
             parts.extend([definition.fields[*field].name.clone(), value]);
         }
+        for field in &withheld {
+            parts.extend([WITHHELD.to_owned(), definition.fields[*field].name.clone()]);
+        }
         let tally = if Ruling::of_tenant(ballot.tenant).is_some() { RULINGS } else { VERSIONS };
         Some(Increment { tally: tally.to_owned(), key: parts.join(&KEY_SEPARATOR.to_string()), amount })
     };
@@ -64,10 +73,7 @@ pub(super) fn list_versions(definition: &Definition, batch: &Batch<'_>, verdicts
 /// Returns false for free text that only the log needs, such as a comment.
 pub(crate) fn is_kept(definition: &Definition, position: usize) -> bool {
     let field = &definition.fields[position];
-    let is_counted = definition.tallies.iter().any(|tally| {
-        tally.by.contains(&position) || tally.conditions.iter().any(|condition| condition.field == position)
-    });
-    !field.is_typed() || is_counted || field.name == JUDGE_FIELD
+    !field.is_typed() || definition.counts_field(position) || field.name == JUDGE_FIELD
 }
 
 impl<'c> BallotVersion<'c> {
@@ -78,7 +84,11 @@ impl<'c> BallotVersion<'c> {
         let id = (parts.next()?, parts.next()?);
         let voter = parts.next()?;
         let mut values = vec![FieldValue::Missing; definition.fields.len()];
+        let mut withheld = Vec::new();
         while let Some((name, text)) = parts.next().zip(parts.next()) {
+            if name == WITHHELD {
+                withheld.extend(definition.field_position(text));
+            }
             let Some(position) = definition.field_position(name) else { continue };
             let field = &definition.fields[position];
             values[position] = match field.field_type {
@@ -86,7 +96,7 @@ impl<'c> BallotVersion<'c> {
                 FieldType::Text { .. } => FieldValue::Text(field.rename_choices(text).into()),
             };
         }
-        Some(Self { order, id, voter, values })
+        Some(Self { order, id, voter, values, withheld })
     }
 
     /// Returns the text of a field.

@@ -23,6 +23,11 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     code(400, "invalid-json", "The body is not JSON of the expected shape, or has a wrong value. `detail` names it."),
     code(400, "invalid-multipart", "The parts of the form cannot be read. Send each file as a part with a file name."),
     code(400, "invalid-parameter", "A parameter in the path, query or headers is not valid. `errors` names it."),
+    code(
+        400,
+        "invalid-path",
+        "The path after the contest has a dot segment, an encoded slash, or a value of a drawn field.",
+    ),
     code(400, "invalid-voter", "The header `X-Voter` is not a valid voter name."),
     code(400, "not-utf8", "The file is not UTF-8. `errors` names the first place that cannot be read."),
     code(400, "repeated-header", "A header that may occur once is there twice."),

@@ -91,8 +91,7 @@ fn an_exported_table_counts_the_same_in_another_contest() {
     let table = dir.path().join("export.csv");
     fs::write(&table, ok(up.run(&["contest", "export", "jury", "--format", "csv"]))).expect("written");
     let path = table.display().to_string();
-    let refused = up.run(&["cast", &path, "--contest", "copy"]);
-    assert!(refused.code == 2 && refused.err.contains("--ignore-column"), "{} {}", refused.code, refused.err);
+    // Earlier versions needed these options.
     let ignored = ["--ignore-column", "time", "--ignore-column", "verdict"];
     let cast = up.run(&[&["cast", &path, "--contest", "copy"][..], &ignored].concat());
     assert_eq!((cast.code, cast.out.as_str()), (0, "accepted 10, rejected 0\n"), "{}", cast.err);

@@ -79,6 +79,46 @@ fn late_tallies_and_a_copy_from_each_export_equal_a_recount() {
     }
 }
 
+#[test]
+fn with_corrections_a_late_tally_counts_earlier_texts_but_no_hidden_values() {
+    let live = Live::start(&[]);
+    let file = |tallies: &str| {
+        let fields = "{talk: {type: string}, town: {type: string}, party: {type: string, values: [Left, Right]}}";
+        let rules = "voters: {corrections: true}\nhidden: [party]";
+        format!(
+            "name: poll\ntitle: Poll\nkind: votes\nfields: {fields}\n{rules}\ntallies: {{talks: {{by: [talk]}}{tallies}}}\n"
+        )
+    };
+    live.write("poll.yaml", file(""));
+    ok(live.run("contest apply poll.yaml"));
+    ok(live.run("vote poll talk=Tides town=Lima party=Left --voter ana"));
+    live.wait_for("contest standings poll", |ran| ran.out.contains("Tides"));
+
+    live.write("poll.yaml", file(", towns: {by: [town]}, parties: {by: [party, talk]}"));
+    assert!(live.run("contest apply poll.yaml").err.contains("their field `party` was hidden"));
+    ok(live.run("vote poll talk=Waves town=Lima party=Right --voter bo"));
+    live.wait_for("contest standings poll --tally towns -o csv", |ran| ran.out == "place,town,count\n1,Lima,2\n");
+    let parties = live.run("contest standings poll --tally parties -o csv");
+    assert_eq!(parties.out, "place,party,talk,count\n1,Right,Waves,1\n");
+    assert!(parties.err.contains("1 earlier ballot is left out"), "{}", parties.err);
+}
+
+#[test]
+fn a_person_is_forgotten_by_the_text_of_a_hidden_field() {
+    let live = Live::start(&[]);
+    live.write("talk.csv", "Mail,Talk\nAna@example.org,Tides\nbo@example.org,Tides\n");
+    for command in
+        ["contest init talk --from talk.csv", "contest apply talk.yaml", "cast talk.csv", "contest close talk"]
+    {
+        ok(live.run(command));
+    }
+
+    let forgotten = ok(live.run("contest forget talk --voter ana@example.org"));
+    assert_eq!(forgotten, "found the text in a hidden field of 1 ballot of talk\nerased the hidden fields: mail\n");
+    assert!(live.run("contest forget talk --voter ana@example.org").err.contains("has no ballot of"));
+    assert!(ok(live.run("contest forget talk --voter bo@example.org")).contains("1 ballot"));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn apply_and_the_views_say_which_earlier_ballots_are_left_out() {
     let live = Live::start(&[]);

@@ -34,7 +34,7 @@ fn standings_are_a_table_with_bars() {
     assert_eq!(ran.code, 0, "{}", ran.err);
     assert!(ran.out.starts_with("bands: Best band (open)  bands  15 votes, 2 duplicate\n"), "{}", ran.out);
     assert!(ran.out.contains(&"█".repeat(30)) && ran.out.contains("and 1 more"), "{}", ran.out);
-    assert!(ran.out.contains("and 4 in rows beyond the limit"), "{}", ran.out);
+    assert!(ran.out.contains("lacks 4 ballots in rows beyond the limit"), "{}", ran.out);
     assert_eq!(run(&fake, &["contest", "standings", "bands", "--tally", "none"]).code, 1);
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contests::{
+    ballot::split_at_commas,
     definition::{MAX_TEXT_LENGTH, MAX_VALUES},
     spelling::fold_typed,
 };
@@ -13,7 +14,9 @@ const CELLS_PER_LIST: usize = 5;
 /// Returns the choices in these different cells, if a separator seems to divide them.
 pub fn split_choices(cells: &BTreeSet<String>, separator: char) -> Option<Vec<String>> {
     let split = |cell: &'_ String| -> Vec<String> {
-        cell.split(separator).map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned).collect()
+        let parts: Vec<&str> =
+            if separator == ',' { split_at_commas(cell).collect() } else { cell.split(separator).collect() };
+        parts.into_iter().map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned).collect()
     };
 
     // Each choice in its first spelling, with the number of different cells that have it.

@@ -204,10 +204,24 @@ impl ColumnSurvey {
 
         let expected = if self.has_clock { "time" } else { "number" };
         Some(match &self.first_text {
-            Some(text) => format!("`{text}` is no {expected}; correct that cell, or remove a title above the heading"),
+            Some(text) => {
+                format!("`{text}` is no {expected}; correct or empty such cells, or remove a title above the heading")
+            }
             None if self.has_clock => "its times are too long, or mixed with other numbers".to_owned(),
-            None => "its numbers are too long, or may have separators of thousands".to_owned(),
+            None => match self.different.iter().find(|text| decimal::has_thousands_separators(text)) {
+                Some(text) => format!("`{text}` may have thousands or decimals; remove the separators of thousands"),
+                None => "its numbers are too long, or look like telephone numbers".to_owned(),
+            },
         })
+    }
+
+    /// Says why the column has no values that a ranking could compare.
+    pub fn explain_lack_of_numbers(&self) -> String {
+        match (self.explain_text(), &self.first_text) {
+            (Some(reason), _) => reason,
+            (None, Some(text)) => format!("it has texts such as `{text}`; expected numbers or times without a unit"),
+            (None, None) => "it has no numbers".to_owned(),
+        }
     }
 
     /// Returns the words of the heading, in lower case and without accents. `movieId` has two.

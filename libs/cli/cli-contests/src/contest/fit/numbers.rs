@@ -10,6 +10,8 @@ use contests::{
 const MIN_DECIMALS: u8 = 2;
 /// Factor by which the limits of a number exceed the values in the file, if the type allows.
 const ROOM: i64 = 100;
+/// Length of three groups of three digits.
+const CODE_LENGTH: usize = 11;
 /// Marks before decimals, or between thousands.
 const MARKS: [char; 2] = ['.', ','];
 
@@ -40,6 +42,8 @@ pub struct NumberSurvey {
     /// Most decimals that a value needs, up to [`MAX_DECIMALS`].
     decimals: u8,
     has_long_fraction: bool,
+    /// Number of values that look like a telephone number, such as `612 345 678`.
+    grouped_codes: u64,
     /// For each of [`MARKS`]: true if it may separate thousands in some value.
     may_group: [bool; 2],
     /// For each of [`MARKS`]: true if it is certainly the decimal mark in some value.
@@ -56,6 +60,10 @@ impl NumberSurvey {
 
         // `8.0` is a rating that happens to be whole.
         let plain = decimal::remove_separators(text);
+        if text.len() == CODE_LENGTH && matches!(decimal::find_separator(text), Some(' ' | '.')) && !text.contains(',')
+        {
+            self.grouped_codes += 1;
+        }
         let has_mark = plain.as_deref().unwrap_or(text).contains(MARKS) && !text.contains(['e', 'E']);
         if has_mark || decimal::parse_typed(text, 0).is_none() {
             self.decimals = self.decimals.max(1);
@@ -95,7 +103,8 @@ impl NumberSurvey {
     /// Returns the type for numbers. Gives up decimals that no field can hold, or that would not fit into the sum of a
     /// column that `is_summed`.
     pub fn fit_number(&self, is_summed: bool) -> Option<NumberType> {
-        if self.may_group.iter().zip(self.marks_decimals).any(|(groups, marks)| *groups && !marks) {
+        let is_ambiguous = self.may_group.iter().zip(self.marks_decimals).any(|(groups, marks)| *groups && !marks);
+        if is_ambiguous || (self.grouped_codes == self.count && !is_summed) {
             return None;
         }
 

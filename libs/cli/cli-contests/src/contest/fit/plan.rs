@@ -20,7 +20,7 @@ const MAX_NAME_LENGTH: usize = 29;
 /// Those who are ranked.
 const RANKED_WORDS: &str = "player jugador runner corredor driver piloto rider athlete atleta swimmer participant \
     participante student estudiante candidate candidato contestant name nombre movie film pelicula title titulo song \
-    cancion to team equipo country pais nation";
+    cancion to team equipo country pais nation noc";
 /// Those who give scores, and occasions.
 const UNRANKED_WORDS: &str = "from judge juez jury jurado user usuario voter votante date fecha timestamp round ronda";
 /// Scores that add up.
@@ -53,8 +53,22 @@ impl FittedField<'_> {
         matches!(self.field_type, FittingType::Duration { .. })
     }
 
+    fn is_place(&self) -> bool {
+        let is_whole = matches!(self.field_type, FittingType::Number(number) if number.decimals == 0);
+        is_whole && self.find_word(PLACE_WORDS).is_some() && !self.has_score_word()
+    }
+
+    fn has_score_word(&self) -> bool {
+        self.find_word(SUMMED_WORDS).or(self.find_word(AVERAGED_WORDS)).is_some()
+    }
+
+    /// Returns true for times, also as plain seconds, and for places.
+    fn is_lower_better(&self) -> bool {
+        self.is_time() || self.is_place() || (self.find_word(TIME_WORDS).is_some() && !self.has_score_word())
+    }
+
     fn may_be_score(&self) -> bool {
-        let has_word = [SUMMED_WORDS, AVERAGED_WORDS, PLACE_WORDS].iter().any(|words| self.find_word(words).is_some());
+        let has_word = self.has_score_word() || self.find_word(PLACE_WORDS).is_some();
         let is_label = self.find_word(LABEL_WORDS).is_some() || self.column.has_years() || self.column.numbers_rows();
         self.field_type.is_numeric() && !self.is_personal && (has_word || !is_label)
     }
@@ -123,7 +137,7 @@ impl<'a> ContestPlan<'a> {
         }
 
         let (measure, is_lowest_best) = match (named, score) {
-            (Some(Measure::Best(field)), _) => (Measure::Best(field), self.fields[field].is_time()),
+            (Some(Measure::Best(field)), _) => (Measure::Best(field), self.fields[field].is_lower_better()),
             (Some(named), _) => (named, false),
             (None, Some(score)) => self.guess_measure(score, &by),
             (None, None) => (Measure::Count, false),
@@ -162,7 +176,7 @@ impl<'a> ContestPlan<'a> {
             }
             FittingType::Number(_) | FittingType::Duration { .. } => return Ok(()),
             _ => {
-                let reason = field.column.explain_text().unwrap_or_else(|| "it has texts".to_owned());
+                let reason = field.column.explain_lack_of_numbers();
                 format!("`{heading}` cannot be the value of a ranking, because {reason}")
             }
         };
@@ -189,8 +203,8 @@ impl<'a> ContestPlan<'a> {
     /// Returns the column that looks most like those who get the scores, else the first one with texts.
     fn guess_ranked(&self, score: Option<usize>) -> Option<usize> {
         let rate = |(_, field): &(usize, &FittedField<'_>)| {
-            let is_unlikely =
-                field.is_personal || field.column.filled == 0 || field.find_word(UNRANKED_WORDS).is_some();
+            let has_other_role = field.find_word(UNRANKED_WORDS).or(field.find_word(PLACE_WORDS)).is_some();
+            let is_unlikely = field.is_personal || field.column.count_different() <= 1 || has_other_role;
             let is_numeric = field.field_type.is_numeric();
             let word = field.find_word(RANKED_WORDS).filter(|_| !is_numeric || field.find_word(LABEL_WORDS).is_some());
             (is_unlikely, word.is_none(), is_numeric, word)
@@ -202,42 +216,40 @@ impl<'a> ContestPlan<'a> {
     /// Returns what to do with several scores of one row, and true if the lowest wins.
     fn guess_measure(&self, score: usize, by: &[usize]) -> (Measure, bool) {
         let field = &self.fields[score];
-        let is_summed = field.find_word(SUMMED_WORDS).is_some();
         let is_summable = !matches!(field.column.find_type(true), FittingType::Number(number) if !number.is_summable());
         let has_one_each =
             by.iter().any(|key| self.fields[*key].column.count_different() as u64 >= field.column.filled);
 
-        if field.is_time() || (!is_summed && field.find_word(TIME_WORDS).is_some()) {
-            return (Measure::Best(score), true);
-        }
-        let is_place =
-            !is_summed && field.find_word(PLACE_WORDS).is_some() && field.find_word(AVERAGED_WORDS).is_none();
-        let measure = if !is_summable || (is_place && has_one_each) {
+        let is_time = field.is_lower_better() && !field.is_place();
+        let is_rating = field.find_word(AVERAGED_WORDS).or(field.find_word(PLACE_WORDS)).is_some();
+        let measure = if is_time || !is_summable || (field.is_place() && has_one_each) {
             Measure::Best(score)
-        } else if is_place || (!is_summed && field.find_word(AVERAGED_WORDS).is_some()) {
+        } else if is_rating && field.find_word(SUMMED_WORDS).is_none() {
             Measure::Average(score)
         } else {
             Measure::Sum(score)
         };
-        (measure, is_place && matches!(field.field_type, FittingType::Number(number) if number.decimals == 0))
+        (measure, field.is_lower_better())
     }
 
     /// Returns the texts that repeat, else the one with the fewest values. Personal data comes last.
     fn list_usual_keys(&self) -> Vec<usize> {
         let is_all_personal = self.fields.iter().all(|field| field.is_personal);
         let public = (0..self.fields.len()).filter(|position| is_all_personal || !self.fields[*position].is_personal);
-        let texts = public.clone().filter(|position| !self.fields[*position].field_type.is_numeric());
+        let texts = public.filter(|position| !self.fields[*position].field_type.is_numeric());
 
         let is_choice =
             |field: &FittedField<'_>| field.column.has_repeats() || matches!(field.field_type, FittingType::Choices(_));
-        let repeated: Vec<usize> = texts.clone().filter(|position| is_choice(&self.fields[*position])).collect();
+        let mut repeated: Vec<usize> = texts.clone().filter(|position| is_choice(&self.fields[*position])).collect();
+        // A column with a single value ranks nothing.
+        repeated.sort_by_key(|position| self.fields[*position].column.count_different() == 1);
         if !repeated.is_empty() {
             return repeated;
         }
 
         let filled = texts.filter(|position| self.fields[*position].column.filled > 0);
         let fewest = filled.min_by_key(|position| self.fields[*position].column.count_different());
-        Vec::from_iter(fewest.or(public.min_by_key(|position| self.fields[*position].column.numbers_rows())))
+        Vec::from_iter(fewest.or_else(|| self.guess_ranked(None)))
     }
 
     /// Counts by each text that repeats, and averages each score by the first of them.
@@ -249,9 +261,9 @@ impl<'a> ContestPlan<'a> {
 
         let Some(&first) = keys.first() else { return };
         for position in (0..self.fields.len()).filter(|position| *position != first) {
-            let FittedField { field_type, column, is_personal, .. } = &self.fields[position];
-            let is_summable = matches!(field_type, FittingType::Number(number) if number.is_summable());
-            if is_summable && !is_personal && !column.has_years() && !column.numbers_rows() {
+            let field = &self.fields[position];
+            let is_summable = matches!(field.field_type, FittingType::Number(number) if number.is_summable());
+            if is_summable && field.may_be_score() {
                 self.add_tally(vec![first], Measure::Average(position), false);
             }
         }

@@ -122,6 +122,7 @@ fn options_choose_the_ranking() {
         ("--by Driver --sum Lap --lowest", "Bo 2:21.21, Ana 2:22.476, Cy "),
         ("--by team,track", "Red/Sand 2, Blue/Lake 1, Blue/Sand 1, Red/Lake 1"),
         ("--by No --best Position --lowest", "4 1, 7 1, 9 3"),
+        ("--by No --best Position", "4 1, 7 1, 9 3"),
         ("--sum Points", "Bo 43, Ana 37, Cy 15"),
         ("--kind scores --by Team", "Red 52, Blue 43"),
     ] {
@@ -148,6 +149,8 @@ fn a_file_of_scores_is_ranked_by_what_looks_like_its_score() {
             "9 5.00, 7 3.50",
         ),
         ("Year,From country,To country,Points\n2016,A,B,12\n2016,C,B,8\n2016,B,A,10\n", "B 20, A 10"),
+        ("Name;Punkte\nAna;1.200\nBo;12,5\n", "Ana 1200.00, Bo 12.50"),
+        ("Rank,NOC,Total\n1,USA,126\n=2,Italy,45\n=2,Japan,45\n", "USA 126, Italy 45, Japan 45"),
         ("Place,Name\n2,Ana\n1,Bo\n", "Bo 1, Ana 2"),
     ] {
         assert_eq!(rank(table, "--kind scores").as_deref(), Ok(rows), "{table}");
@@ -175,6 +178,8 @@ fn ticked_boxes_count_one_by_one_but_a_name_with_a_comma_does_not() {
     assert_eq!(rank("Day\nMon;Tue\nTue;Wed;\nFri\nFri\nTue\n", "").as_deref(), Ok("Tue 3, Fri 2, Mon 1, Wed 1"));
     let days = "Day,Guests\n\"Mon, Tue\",1\n\"Tue, Wed\",1\nTue,2\n";
     assert_eq!(rank(days, "").as_deref(), Ok("Tue 3, Mon 1, Wed 1"));
+    let food = "Food,Guests\n\"Soup, Fish (cod, eel)\",1\n\"Soup, Tea\",1\nSoup,2\n";
+    assert_eq!(rank(food, "").as_deref(), Ok("Soup 3, Fish (cod, eel) 1, Tea 1"));
     let teams = "Team,Medals\n\"Hong Kong, China\",1\nChina,1\nChina,2\n";
     assert_eq!(rank(teams, "").as_deref(), Ok("China 2, Hong Kong, China 1"));
 }

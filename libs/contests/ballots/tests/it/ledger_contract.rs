@@ -167,7 +167,7 @@ pub async fn ledger_sums_include_later_entries(log: Store) {
     write_entries(&log, &[confirming(4, 2)]).await;
     assert_eq!(figures().await, (5, vec![(5, 5, 4, 10, false)]));
     let last = LedgerEntry { last: true, ..confirming(6, 5) };
-    write_entries(&log, &[LedgerEntry { producer: Uuid::from_u128(u128::MAX), ..entry(1) }, last]).await;
+    write_entries(&log, &[LedgerEntry { producer: Uuid::from_u128(u128::MAX - 1), ..entry(1) }, last]).await;
     for _ in 0..2 {
         assert_eq!(figures().await, (7, vec![(6, 6, 5, 12, true), (1, 1, 0, 2, false)]));
     }

@@ -6,16 +6,21 @@ use crate::program::ok;
 const PIES: &str = "fields: {pie: {type: string}}\ntallies: {pies: {by: [pie]}}\n";
 
 #[test]
-fn thousands_are_refused_and_decimal_commas_are_read() {
+fn unclear_thousands_are_refused_and_decimal_commas_are_read() {
     let live = Live::with_contest(
         "fields: {farm: {type: string}, eggs: {type: integer, min: 0, max: 99999}, \
          kilos: {type: decimal, decimals: 2, min: 0, max: 999}}\ntallies: {kilos: {by: [farm], sum: kilos}}\n",
     );
-    live.write("fair.csv", "farm;eggs;kilos\nHill;31.000;1\nMill;6,0;0,1\nMill;4;0.2\nPond;9;12,75\n");
+    live.write("fair.csv", "farm;eggs;kilos\nHill;31.000;1\nMill;6;0,1\nMill;4;0.2\nPond;9;12,75\n");
     let ran = live.run("cast fair.csv");
     assert_eq!((ran.code, ran.out.as_str()), (1, "accepted 3, rejected 1\n"), "{}", ran.err);
     assert!(ran.err.contains("fair.csv:2: eggs:") && ran.err.contains("thousands separators"), "{}", ran.err);
     assert_eq!(live.rank(3), ["1,Pond,12.75", "2,Mill,0.30"]);
+
+    // Another cell shows that the comma is the decimal mark.
+    live.write("fair.more.csv", "farm;eggs;kilos\nHill;31.000;1\nMill;6,0;1\n");
+    let printed = ok(live.run("cast fair.more.csv --print"));
+    assert!(printed.contains(r#""eggs":31000,"#) && printed.contains(r#""eggs":6,"#), "{printed}");
 }
 
 #[test]

@@ -40,6 +40,8 @@ class ScriptState:
     used: dict[str, str]
     # Hashes of the other variables that the script has set. Only installed code can read them.
     unused: dict[str, str]
+    # The names of the variables among `used`.
+    used_variables: Collection[str]
 
 
 def read_script_state(references: References, sources: Mapping[str, bytes], passed: Collection[str]) -> ScriptState:
@@ -52,6 +54,8 @@ def read_script_state(references: References, sources: Mapping[str, bytes], pass
     names = references.names.union(*map(list_names, code))
     used, unused = split_variables(code, names | references.modules, sources, passed)
     if references.is_on_cluster:
+        # The time zone travels as a setting.
+        used.pop("TZ", None)
         if used:
             listed = ", ".join(sorted(used))
             warn(f"the script has set {listed} in os.environ, but a cluster gets only `set=` and `secret=`")
@@ -63,7 +67,7 @@ def read_script_state(references: References, sources: Mapping[str, bytes], pass
     if reads_arguments:
         hashes["`sys.argv`"] = hash_text(repr(arguments))
     is_sent = reads_arguments or not references.is_on_cluster
-    return ScriptState(arguments if is_sent else arguments[:1], reads_arguments, hashes, unused)
+    return ScriptState(arguments if is_sent else arguments[:1], reads_arguments, hashes, unused, set(used))
 
 
 def list_arguments() -> list[str]:
@@ -90,8 +94,15 @@ def split_variables(
         if name in names or any(text in source for text in quoted for source in sources.values()):
             used[name] = hash_text(repr((name, value)))
         elif is_changed and not INCIDENTAL_VARIABLES.fullmatch(name):
-            (used if reads_any else unused)[name] = hash_text(repr((name, value)))
+            # Any function may depend on the time zone without naming it.
+            (used if reads_any or name == "TZ" else unused)[name] = hash_text(repr((name, value)))
     return used, unused
+
+
+def read_earlier_environment() -> dict[str, str]:
+    """Returns the earliest environment of this process that is known."""
+    first = read_first_environment()
+    return IMPORTED_ENVIRONMENT if first is None else first
 
 
 def read_first_environment() -> dict[str, str] | None:

@@ -16,11 +16,12 @@ from ._errors import Error
 from ._findings import describe_findings, describe_unused_variables
 from ._history import History
 from ._items import ResultUnpickler
+from ._logging import SourceFinder, receive_records
 from ._map import derive_name
 from ._options import format_option, format_value, list_values
 from ._program import StreamReader
 from ._progress import ExplainedProgress, choose_progress
-from ._run import Run
+from ._run import NAMES_VARIABLE, Run
 from ._staging import CLUSTER_FOLDER, WORKER_FILE, Calling, create_folder, stage_job
 from ._warnings import warn
 from ._worker.marea_pool_worker import FOLDER_VARIABLE, mark_result
@@ -66,7 +67,7 @@ class PoolStart:
         with contextlib.ExitStack() as stack:
             self.folder = stack.enter_context(create_folder())
             self.job = stage_job(self.folder, items, calling)
-            variables = {FOLDER_VARIABLE: str(self.folder)}
+            variables = {FOLDER_VARIABLE: str(self.folder), NAMES_VARIABLE: " ".join(self.job.named_variables)}
             if calling.is_on_cluster:
                 options.update(call=f"{CLUSTER_FOLDER}/{WORKER_FILE.name}:call", attach=self.folder)
             else:
@@ -107,7 +108,11 @@ class PoolStart:
         self, read_results: Callable[[list[dict[str, Any]]], list[Any]], read_stream: StreamReader | None = None
     ) -> None:
         try:
-            self.run.execute([], self.job.table, read_results, self.progress, read_stream)
+            with contextlib.ExitStack() as stack:
+                if not self.calling.is_on_cluster:
+                    sources = SourceFinder(self.job.references.code)
+                    stack.enter_context(receive_records(self.folder, sources, self.progress))
+                self.run.execute([], self.job.table, read_results, self.progress, read_stream)
         except KeyboardInterrupt:
             self.stop_task()
             raise

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import html
 import os
@@ -9,12 +10,17 @@ import re
 import struct
 import sys
 import termios
+import threading
 import tty
+from collections.abc import Iterator
 from typing import Any
 
 # The program draws only its bar on a terminal with two rows.
 NOTEBOOK_SIZE = struct.pack("HHHH", 2, 200, 0, 0)
 DRAWN_LINE = re.compile(r"\r([█░]*) ?([^\r\n\x1b]*)\x1b\[J")
+# The program ends each drawing of its bar with this, and leaves the cursor in the bar's first line.
+END_OF_BAR = re.compile(r"\x1b\[J(\x1b\[\d+A)?\Z")
+ERASE_BAR = "\r\x1b[J"
 SUMMARY = re.compile(r"([\d,]+) of ([\d,]+) pieces? done[^;\n]*")
 NEW_PIECES = re.compile(r"([\d,]+ pieces?) (is|are) new or unfinished")
 UNFINISHED_NOTE = re.compile(r"(?<![\[;?\d])\d[\d,]*( [a-z ]*)?\Z")
@@ -26,6 +32,10 @@ MAX_NOTES = 20
 class Progress:
     """Copies the program's standard error to `sys.stderr`, which need not be descriptor 2."""
 
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        self.has_bar = False
+
     def open_channel(self) -> tuple[int, int]:
         """Returns the two ends of the program's standard error."""
         if not is_terminal():
@@ -34,8 +44,19 @@ class Progress:
 
     def write(self, text: str) -> None:
         if sys.stderr is not None and text:
-            sys.stderr.write(text)
-            sys.stderr.flush()
+            with self.lock:
+                sys.stderr.write(text)
+                sys.stderr.flush()
+                self.has_bar = END_OF_BAR.search(text) is not None
+
+    @contextlib.contextmanager
+    def hide_bar(self) -> Iterator[None]:
+        """Lets another thread print lines. The program draws its bar again below them."""
+        with self.lock:
+            if self.has_bar:
+                self.write(ERASE_BAR)
+                self.has_bar = False
+            yield
 
 
 class NotebookProgress(Progress):
@@ -45,6 +66,7 @@ class NotebookProgress(Progress):
     """
 
     def __init__(self, display: Any) -> None:
+        super().__init__()
         self.share = 0.0
         self.label = "starting"
         self.notes: list[str] = []
@@ -94,12 +116,18 @@ class ExplainedProgress(Progress):
     """Gives the reason that only the pool knows for new pieces."""
 
     def __init__(self, display: Progress, reason: str) -> None:
+        super().__init__()
         self.display = display
         self.reason = reason
         self.unread = ""
 
     def open_channel(self) -> tuple[int, int]:
         return self.display.open_channel()
+
+    @contextlib.contextmanager
+    def hide_bar(self) -> Iterator[None]:
+        with self.display.hide_bar():
+            yield
 
     def write(self, text: str) -> None:
         text = self.unread + text

@@ -23,9 +23,12 @@ import cloudpickle
 from ._environment import ScriptState, read_script_state
 from ._errors import Error
 from ._items import ItemWriter
+from ._logging import describe_logging
 from ._module_values import ValueCollector
 from ._modules import list_import_folders
+from ._named_variables import list_named_variables
 from ._pickling import FunctionPickler, References, TooLarge
+from ._settings import Setting, describe_settings, hash_settings, read_settings
 from ._shared_state import hash_mapped_file
 from ._tables import encode_csv_row
 from ._warnings import warn
@@ -76,6 +79,8 @@ class StagedJob:
     inputs: dict[str, str]
     script: ScriptState
     findings: set[tuple[str, str]]
+    # The variables of the environment that the program must compare, because `identity` lacks them.
+    named_variables: list[str]
 
 
 def find_state_folder() -> Path:
@@ -118,23 +123,40 @@ def stage_job(folder: Path, items: Sequence[Any], calling: Calling) -> StagedJob
         digest = references.hash_value(preparation if calling.initializer else calling.function)
         references.register_classes()
     pickles = write_items(folder, items, references)
+
     collector = ValueCollector(references)
     collector.collect()
     references.register_classes()
     sources = {name: path.read_bytes() for name, path in sorted(collector.files.items())}
+
     script = read_script_state(references, sources, calling.passed_variables)
-    state = {**script.used, **describe_maps(references)}
+    # Local workers inherit TZ.
+    settings = read_settings(sends_time_zone=calling.is_on_cluster and "TZ" not in calling.passed_variables)
+    state = {**script.used, **describe_maps(references), **hash_settings(settings)}
+
     write_function(folder, calling, collector)
-    write_setup(folder, calling, collector, script)
+    write_setup(folder, calling, collector, script, settings)
+
     modules = [(name, hashlib.sha256(source).hexdigest()) for name, source in sources.items()]
     counted = [FORMAT, sys.version_info[:2], calling.is_star, digest.hex(), [collector.digests, *modules]]
     identity = hashlib.sha256(repr(counted + sorted(state.items())).encode()).hexdigest()[:32]
+
     values = [f"{VALUE_MARK}{identity}:{base64.b64encode(data).decode()}" for data, _ in pickles]
     files = [json.dumps([f"{CLUSTER_FOLDER}/items/{name}" for name in names]) if names else "" for _, names in pickles]
     table = b"item,files,pickle\n" + b"".join(map(encode_csv_row, zip(map(label_item, items), files, values)))
+
     state.update({f"the module `{name}`": source for name, source in modules})
     state.update({f"`{owner.replace(':', '.')}.{name}`": value for owner, name, value in collector.digests})
-    return StagedJob(table, values, identity, references, state, script, find_generators(references))
+    named = find_named_variables(calling, collector, script)
+    return StagedJob(table, values, identity, references, state, script, find_generators(references), named)
+
+
+def find_named_variables(calling: Calling, collector: ValueCollector, script: ScriptState) -> list[str]:
+    if calling.is_on_cluster:
+        return []
+
+    roots = [calling.function, calling.initializer, *calling.initargs, *[value for _, _, value in collector.values]]
+    return list_named_variables(collector.references, roots, {*script.used_variables, *calling.passed_variables})
 
 
 def write_items(folder: Path, items: Sequence[Any], references: References) -> list[tuple[bytes, list[str]]]:
@@ -212,7 +234,9 @@ def write_function(folder: Path, calling: Calling, collector: ValueCollector) ->
     (folder / "function.pickle").write_text(f"c{JOB_MODULE}\nload_job\n)R.", encoding="ascii")
 
 
-def write_setup(folder: Path, calling: Calling, collector: ValueCollector, script: ScriptState) -> None:
+def write_setup(
+    folder: Path, calling: Calling, collector: ValueCollector, script: ScriptState, settings: list[Setting]
+) -> None:
     """Writes the code and the settings with which workers load the function."""
     # The workers need the version that has written the pickle.
     (folder / "cloudpickle").mkdir()
@@ -237,6 +261,8 @@ def write_setup(folder: Path, calling: Calling, collector: ValueCollector, scrip
         "is_concurrent": calling.is_concurrent,
         "is_observed": not calling.is_on_cluster,
         "is_numpy_seeded": is_numpy_seeded(),
+        "settings": describe_settings(settings),
+        "logging": describe_logging(),
     }
     (folder / "setup.json").write_text(json.dumps(setup), encoding="utf-8")
 

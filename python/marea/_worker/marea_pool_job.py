@@ -17,10 +17,14 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING or __package__:
     from .marea_pool_caches import FileTracker
+    from .marea_pool_logging import configure_logging
+    from .marea_pool_settings import EARLY_SETTERS, LATE_SETTERS, apply_settings
     from .marea_pool_watch import StateWatcher, WatchedArguments
     from .marea_pool_worker import FOLDER_VARIABLE, Job, has_same_pickle
 else:
     from marea_pool_caches import FileTracker
+    from marea_pool_logging import configure_logging
+    from marea_pool_settings import EARLY_SETTERS, LATE_SETTERS, apply_settings
     from marea_pool_watch import StateWatcher, WatchedArguments
     from marea_pool_worker import FOLDER_VARIABLE, Job, has_same_pickle
 
@@ -53,19 +57,28 @@ def load_job() -> tuple[Any, dict[bytes, Any], list[Any]]:
     tracker = FileTracker(folder, setup["is_batch"], setup["is_concurrent"])
     if setup["is_observed"]:
         tracker.enable()
+
+    apply_settings(setup["settings"], EARLY_SETTERS)
     with open(os.path.join(folder, "parts.pickle"), "rb") as file:
         parts = pickle.load(file)
     # The initializer needs these values, so they cannot wait for `Job`.
     for owner, name, value in parts["module_values"]:
         if name not in vars(owner) or not has_same_pickle(vars(owner)[name], value):
             setattr(owner, name, value)
+
+    apply_settings(setup["settings"], LATE_SETTERS)
+    configure_logging(setup["logging"], folder, setup["modules"])
+
     is_spawned = getattr(getattr(sys.modules.get("__mp_main__"), "__spec__", None), "name", "") == "marea_pool_main"
     replace_main(parts["main"])
     prepare_generators(setup["is_numpy_seeded"])
+
     if not is_spawned:
         watcher = StateWatcher(parts, setup["modules"], tracker)
         watcher.start(parts["initializer"] and functools.partial(parts["initializer"], *parts["initargs"]))
         watch_calls(tracker, watcher, os.path.join(folder, EARLY_FOLDER))
+        if setup["is_concurrent"] and hasattr(sys.modules.get("decimal"), "setcontext"):
+            separate_decimal_contexts(sys.modules["decimal"])
     return parts["function"], parts["definitions"], []
 
 
@@ -83,6 +96,18 @@ def prepare_generators(is_numpy_seeded: bool) -> None:
     # numpy loads this module at its first use, which would hide the draws of the first call.
     if is_numpy_seeded and "numpy" in sys.modules:
         __import__("numpy.random")
+
+
+def separate_decimal_contexts(decimal: Any) -> None:
+    """Gives each call a copy of the worker's context. Concurrent calls would otherwise change each other's precision."""
+    load_item = Job.load_item
+    context = decimal.getcontext()
+
+    def copy_context_and_load(self: Job, value: str) -> Any:
+        decimal.setcontext(context.copy())
+        return load_item(self, value)
+
+    Job.load_item = copy_context_and_load  # type: ignore[method-assign]
 
 
 def watch_calls(tracker: FileTracker, watcher: StateWatcher, early_folder: str) -> None:

@@ -63,7 +63,7 @@ FEATURES = [
     Feature("env_@.get('V' + '_@')[-1]", "from os import environ as env_@", f"os.environ['V_@'] = '{SECRET}VERSION'"),
     Feature("os.getenv('V_@') is None", main="if VERSION % 2: os.environ['V_@'] = ''"),
     Feature("subprocess.getoutput('echo $V_@')[-1]", main=f"os.environ.update(V_@='{SECRET}VERSION')"),
-    Feature("[time.tzset(), time.localtime(0).tm_hour]", main="os.environ['TZ'] = 'UTC-VERSION'", warning="TZ"),
+    Feature("[time.tzset(), time.localtime(0).tm_hour]", main="os.environ['TZ'] = 'UTC-VERSION'"),
     Feature(
         "table_@.__setitem__(x, x + VERSION)",
         "import numpy\ntable_@ = numpy.memmap('tables/@', 'i8', 'r+', shape=(9, 2))[:, 1]",

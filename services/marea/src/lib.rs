@@ -9,7 +9,7 @@ mod completion;
 mod manual;
 mod version;
 
-use std::{env, path::Path, process::ExitCode};
+use std::{env, ffi::OsString, path::Path, process::ExitCode};
 
 use clap::{
     FromArgMatches as _,
@@ -22,6 +22,7 @@ use cli_base::{
     shell::quote_path,
     ui::{self, Ui},
 };
+use cli_runs::run::{find_parallel_hint, find_value_separator};
 
 use crate::cli::{Cli, build_parser};
 
@@ -42,8 +43,14 @@ pub fn main() -> ExitCode {
     }
     let cli = match parsed.and_then(|parsed| Cli::from_arg_matches(&parsed)) {
         Ok(cli) => cli,
-        // Printing fails if nobody reads the output any more, which is no failure of the command.
-        Err(error) => return error.print().map_or(ExitCode::SUCCESS, |()| report_usage_error(&error)),
+        Err(error) => {
+            if let Some(failure) = explain_parallel_option(&error) {
+                print_usage_document(&failure);
+                return failure.report(&ui::called_program());
+            }
+            // Printing fails if nobody reads the output any more, which is no failure of the command.
+            return error.print().map_or(ExitCode::SUCCESS, |()| report_usage_error(&error));
+        }
     };
     let program = format_program(&cli);
     let mut ui = Ui::new(program.clone(), cli.global.output.format(), cli.global.color);
@@ -95,6 +102,23 @@ fn print_usage_document(failure: &failure::Failure) {
     if let Some((_, format)) = formats.into_iter().find(|(name, _)| asks_for(name)) {
         failure.print_document(&mut Ui::new(ui::called_program(), format, ColorWhen::Never));
     }
+}
+
+/// Returns the failure for a command line of `run` that has an option of GNU parallel. The parser would suggest an
+/// option with a similar name.
+fn explain_parallel_option(error: &clap::Error) -> Option<failure::Failure> {
+    let Some(ContextValue::String(invalid)) = error.get(ContextKind::InvalidArg) else { return None };
+    let words = Vec::from_iter(env::args_os());
+    let is_run = error.get(ContextKind::Usage).is_some_and(|usage| usage.to_string().contains(" run "));
+    if error.kind() != ErrorKind::UnknownArgument || !is_run {
+        return None;
+    }
+
+    let (option, hint) = match find_parallel_hint(invalid) {
+        Some(hint) => (invalid.as_str(), hint),
+        None => find_value_separator(words.iter().map(OsString::as_os_str))?,
+    };
+    Some(failure::Failure::usage(format!("`{option}` belongs to GNU parallel, not to `marea run`")).hint(hint))
 }
 
 fn report_usage_error(error: &clap::Error) -> ExitCode {

@@ -7,6 +7,7 @@ mod free_memory;
 mod local;
 mod machine;
 mod origin;
+mod parallel_hints;
 mod plain_text;
 mod programs;
 mod requirements;
@@ -23,6 +24,7 @@ use document::amounts::choose_form;
 use piece_engine::follow::InputFiles;
 use pieces::{PieceCommands, PieceKind, PieceList, RawText, RunDescription, sources::BucketAddress};
 
+pub use self::parallel_hints::{find_parallel_hint, find_value_separator};
 use crate::{
     bucket::{open_bucket, parse_address},
     options::ComputationOptions,

@@ -169,6 +169,10 @@ pub(crate) enum Event<'e> {
     PipeWriter(u64),
     /// A process that may be within a pipe has failed, by a signal or with an exit code.
     Failure { program: &'e [u8], pipes: ProcessPipes, signal: Option<i32>, code: i32, message: &'e [u8] },
+    /// A process connects to a server. Has the port if that is one of this computer.
+    Connection { local_port: Option<u16> },
+    /// A process binds a socket to this port.
+    OwnPort(u16),
     /// Some of the work is not seen, for this reason.
     BlindSpot(&'e str),
     /// The processes were killed, because they would not work while they are observed.

@@ -105,6 +105,8 @@ pub struct Trace {
     pub has_pipes: bool,
     /// The programs within pipes that have failed.
     pub pipe_failures: Vec<PipeFailure>,
+    /// True if a process has tried to connect to a server that the command has not started.
+    pub has_connected: bool,
     /// Why some of the work was not seen, such as ``it asks `docker` ``.
     pub blind_spot: Option<String>,
     /// Why the processes were killed: they would not work while they are observed.
@@ -122,6 +124,9 @@ struct TraceBuilder {
     pipe_readers: HashSet<u64>,
     pipe_writers: HashSet<u64>,
     failures: Vec<(ProcessPipes, PipeFailure)>,
+    /// The ports of this computer to which processes have connected, and those that they have bound.
+    local_ports: HashSet<u16>,
+    own_ports: HashSet<u16>,
 }
 
 impl Trace {
@@ -143,6 +148,7 @@ impl Trace {
         self.folders.extend(later.folders);
         self.has_forgotten_folders |= later.has_forgotten_folders;
         self.has_pipes |= later.has_pipes;
+        self.has_connected |= later.has_connected;
         self.pipe_failures = later.pipe_failures;
         self.blind_spot = self.blind_spot.take().or(later.blind_spot);
         self.obstacle = self.obstacle.take().or(later.obstacle);
@@ -181,6 +187,9 @@ impl TraceBuilder {
                 self.failures
                     .push((pipes, PipeFailure { program: program.into(), signal, code, message: message.into() }));
             }
+            Event::Connection { local_port: Some(port) } => _ = self.local_ports.insert(port),
+            Event::Connection { local_port: None } => self.trace.has_connected = true,
+            Event::OwnPort(port) => _ = self.own_ports.insert(port),
             Event::BlindSpot(reason) => _ = self.trace.blind_spot.get_or_insert_with(|| reason.to_owned()),
             Event::Obstacle(reason) => _ = self.trace.obstacle.get_or_insert_with(|| reason.to_owned()),
         }
@@ -217,6 +226,7 @@ impl TraceBuilder {
         for (folder, _) in std::mem::take(&mut self.doubts).into_iter().filter(|(_, count)| *count > 0) {
             self.add_use(FileUse::new(folder, Access::List, None));
         }
+        self.trace.has_connected |= !self.local_ports.is_subset(&self.own_ports);
         self.trace.has_pipes = !self.pipe_readers.is_disjoint(&self.pipe_writers);
         let is_read = |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_readers.contains(&pipe));
         let is_written = |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_writers.contains(&pipe));

@@ -26,7 +26,7 @@ use observer::{Child, Tracer};
 use parking_lot::Mutex;
 use pieces::{
     Attempts, BundleWriter, Ending, Extent, Folders, Invocation, IoContext as _, ListedPiece, Masker, PieceId, Record,
-    Result, Template, find_last_lines, remove_folder,
+    Result, Template, find_last_lines, is_binary, remove_folder,
 };
 
 use self::{list_limit::ListCounter, process::Watched, relatives::Relatives};
@@ -45,7 +45,7 @@ pub(crate) use self::{
 
 /// Kept end of the standard output of a failed piece, where some programs print their errors.
 const FAILED_STDOUT_BYTES: u64 = 64 << 10;
-/// Number of lines of standard error in the report of a failure.
+/// Number of lines of output in the report of a failure.
 const LAST_LINES: usize = 5;
 /// Longest time until a stop or a time limit is noticed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -383,15 +383,22 @@ impl Executor {
         {
             record.ending = Ending::Other(reason);
         }
-        if !record.is_success() {
+
+        if record.is_success() {
+            record.content = bundle.hash_outputs(&record)?;
+            record.last_lines = find_last_lines(&stderr, 1);
+        } else {
             bundle.truncate(begin.offset + stdout_bytes)?;
-            bundle.keep_end(begin.offset, FAILED_STDOUT_BYTES, &self.masker)?;
-            record.stdout.bytes = stdout_bytes.min(FAILED_STDOUT_BYTES);
+            let stdout = bundle.keep_end(begin.offset, FAILED_STDOUT_BYTES, &self.masker)?;
+            record.stdout.bytes = stdout.len() as u64;
+            // Linters and test runners explain a failure on standard output.
+            let uses_stdout = stderr.trim_ascii().is_empty() && !is_binary(&stdout);
+            record.last_lines = find_last_lines(if uses_stdout { &stdout } else { &stderr }, LAST_LINES);
         }
+
         if let Ending::Other(reason) = &mut record.ending {
             *reason = self.masker.mask_text(std::mem::take(reason));
         }
-        record.last_lines = find_last_lines(&stderr, if record.is_success() { 1 } else { LAST_LINES });
         bundle.append(&stderr)?;
         Ok(Record { stderr_bytes: stderr.len() as u64, attempts: 1, ..record })
     }

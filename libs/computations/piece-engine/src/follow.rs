@@ -332,6 +332,25 @@ impl<'f> Follower<'f> {
         self.lost_outputs.get(&(record.id, record.start)).cloned()
     }
 
+    /// Returns the text of the command of a piece or of `--join`, unless it is the one that all pieces share.
+    pub fn find_own_command<'c>(&'c self, listed: &'c ListedPiece) -> Option<&'c [u8]> {
+        match self.commands {
+            _ if listed.id == PieceId::JOIN => self.description.options.join.as_deref().map(str::as_bytes),
+            PieceCommands::Listed => Some(&listed.piece.value().0),
+            PieceCommands::Same(_) => None,
+        }
+    }
+
+    /// Returns the programs and scripts in the signature.
+    pub fn list_code(&self) -> impl Iterator<Item = &Path> {
+        self.code.iter().map(|(file, _)| &*file.path)
+    }
+
+    /// Returns the variables that the signature covers, and the secrets.
+    pub fn list_signed_variables(&self) -> impl Iterator<Item = String> {
+        self.description.list_followed_variables().into_keys().chain(self.names.variables.keys().cloned())
+    }
+
     pub fn commands(&self) -> &PieceCommands {
         self.commands
     }

@@ -21,6 +21,7 @@ mod states;
 mod unobserved;
 mod uses;
 mod value_paths;
+mod variables;
 mod writes;
 
 use std::{
@@ -46,6 +47,7 @@ use self::{
     places::Places,
     races::Races,
     states::StateReader,
+    variables::VariableMemory,
     writes::Writes,
 };
 use crate::sources::OwnOutputs;
@@ -54,6 +56,7 @@ pub(crate) use self::{
     lookups::list_lookup_variables,
     recorder::{RecordedPiece, Recorder},
     unobserved::UnobservedResults,
+    variables::{NamedVariable, VariableRules},
     writes::WriteMemory,
 };
 
@@ -71,6 +74,7 @@ pub(crate) struct Surroundings<'s> {
     pub command: String,
     /// Returns a variable as the commands get it.
     pub read_variable: &'s dyn Fn(&str) -> Option<OsString>,
+    pub variables: VariableRules,
 }
 
 /// The facts about a start that the origins of its files record.
@@ -101,6 +105,9 @@ pub(crate) struct ObservedFiles {
     places: Arc<Places>,
     links: LinkReader,
     lookups: Lookups,
+    variables: VariableMemory,
+    /// True if the environment of this process says nothing about the run.
+    pub skips_named_variables: bool,
     states: StateReader,
     command: String,
     sets: Mutex<PathSets>,
@@ -124,8 +131,13 @@ pub(crate) struct ObservedFiles {
 impl ObservedFiles {
     /// Reads the sets of a run. `memory` is what earlier starts have learned.
     pub fn open(surroundings: Surroundings<'_>, memory: WriteMemory) -> Result<Self> {
+        let places = Places::new(&surroundings);
+        let VariableRules { exempt, scripts } = surroundings.variables;
+        let scripts = scripts.iter().map(|path| places.locate(path)).collect();
         let files = Self {
             lookups: Lookups::new(surroundings.read_variable),
+            variables: VariableMemory::new(exempt, scripts),
+            skips_named_variables: false,
             states: StateReader::default(),
             sets: PathSets::read(surroundings.folder)?.into(),
             first_pieces: Mutex::default(),
@@ -139,11 +151,12 @@ impl ObservedFiles {
             outdated: Mutex::default(),
             races: Mutex::default(),
             links: LinkReader::default(),
-            places: Places::new(&surroundings).into(),
+            places: places.into(),
             folder: surroundings.folder.clone(),
             start: surroundings.start,
             command: surroundings.command,
         };
+
         let edited = files.writes.lock().find_edited_log(|path| files.states.read_path(path));
         if let Some(path) = edited {
             files.add_file_note("edited log", &path, || {

@@ -16,6 +16,14 @@ pub(crate) fn hash_exported() -> BTreeMap<String, u64> {
     std::env::vars_os().filter_map(read).collect()
 }
 
+/// Returns the text of each function, by its name.
+pub(crate) fn read_exported() -> BTreeMap<String, Vec<u8>> {
+    let read = |(variable, text): (std::ffi::OsString, std::ffi::OsString)| {
+        Some((name_function(variable.to_str()?)?.to_owned(), text.into_encoded_bytes()))
+    };
+    std::env::vars_os().filter_map(read).collect()
+}
+
 /// Returns the name of the function in a variable; `None` for any other variable.
 pub(crate) fn name_function(variable: &str) -> Option<&str> {
     // Apple's bash ends the name with `()`.

@@ -11,12 +11,13 @@ use jiff::Timestamp;
 use pieces::{
     FailedPiece, LargePieces, ListedPiece, Phase, PipeErrors, RawText, Record, Result, ResultFile, RunOptions,
     RunStatus, RunningPiece, Start, Step, WorkerSample,
-    format::{format_count, format_number},
+    format::{format_count, format_number, format_seconds},
     hash_value,
     results::{RunData, visit_files},
 };
 
 use self::seams::Seams;
+use crate::clock::read_clock;
 
 /// Maximum number of failed pieces and of conflicts in a status.
 const MAX_REPORTED_FAILURES: usize = 20;
@@ -59,6 +60,8 @@ pub struct Tracker {
     /// Number of the notes that come from records.
     record_notes: usize,
     seams: Seams,
+    /// Time of the oldest reused result whose piece had connected to a server, in milliseconds since 1970.
+    oldest_answer: Option<u64>,
 }
 
 impl Tracker {
@@ -75,6 +78,7 @@ impl Tracker {
             newest_start: 0,
             record_notes: 0,
             seams: Seams::default(),
+            oldest_answer: None,
         }
     }
 
@@ -120,7 +124,10 @@ impl Tracker {
             return self.add_failure(listed.index, listed.piece.label(), record);
         }
         self.status.done += 1;
-        self.status.reused += u32::from(record.start != self.status.start);
+        if record.start != self.status.start {
+            self.status.reused += 1;
+            self.oldest_answer = self.oldest_answer.into_iter().chain(record.connected).min();
+        }
         self.cells[cell].0 += 1;
         self.add_outputs(listed.index, record);
         self.seams.add(listed, record);
@@ -239,6 +246,16 @@ impl Tracker {
         );
     }
 
+    /// Notes that the record of `--join` is that of an earlier start.
+    pub fn note_reused_join(&mut self, record: &Record) {
+        if let (Some(time), None) = (record.connected, self.oldest_answer) {
+            let age = describe_age(time);
+            self.status.notes.push(format!(
+                "--join had connected to a server, and its reused result is {age} old; for a current answer, use --again"
+            ));
+        }
+    }
+
     /// Ends the run with the record of `--join`.
     pub fn add_join(&mut self, record: &Record) {
         self.add_usage(record);
@@ -294,6 +311,13 @@ impl Tracker {
     /// Otherwise it is done, or continues with `--join`.
     pub fn end_pieces(&mut self, data: &dyn RunData, has_join: bool) -> Result<()> {
         let conflicts = if self.status.file_count > 0 { self.list_merged_files(data)? } else { 0 };
+        if let Some(time) = self.oldest_answer {
+            let age = describe_age(time);
+            self.status.notes.push(format!(
+                "reused pieces had connected to a server, and their results are up to {age} old; for current answers, use --again"
+            ));
+        }
+
         let status = &mut self.status;
         status.notes.extend(std::mem::take(&mut self.seams).list_warnings());
         let skipped = if has_join { ", so --join did not run" } else { "" };
@@ -374,6 +398,11 @@ impl Tracker {
         status.rate = (ended > before && seconds > since).then(|| f64::from(ended - before) / (seconds - since));
         status.seconds_left = status.rate.map(|rate| f64::from(status.count_unfinished()) / rate);
     }
+}
+
+/// Takes a time in milliseconds since 1970.
+fn describe_age(time: u64) -> String {
+    format_seconds((read_clock() / 1_000).saturating_sub(time) as f64 / 1e3)
 }
 
 /// Adds the paths that a list lacks, up to a limit.

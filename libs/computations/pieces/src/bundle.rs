@@ -8,14 +8,18 @@ use std::{
 };
 
 use walkdir::WalkDir;
+use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::{
     Extent, IoContext as _, Masker, OutputFile, OutputFolder, RawText, Record, Result, format::format_number,
-    frames::FileCursor,
+    frames::FileCursor, hash_value,
 };
 
 /// Maximum number of files in one `{out}` folder. Their names are in one record.
 const MAX_FILES: usize = 100_000;
+
+/// Size of the buffer for hashing outputs.
+const BUFFER_BYTES: u64 = 128 << 10;
 
 /// Permissions that are kept: not those that change the user or the group of a program.
 pub(crate) const PERMISSION_BITS: u32 = 0o777;
@@ -110,15 +114,37 @@ impl BundleWriter {
         Ok(())
     }
 
-    /// Of everything from `offset` on, keeps only the last `bytes`, without secrets.
-    pub fn keep_end(&mut self, offset: u64, bytes: u64, masker: &Masker) -> Result<()> {
+    /// Returns a hash of the outputs of a record, which must be the last ones in the bundle. It is never 0.
+    pub fn hash_outputs(&self, record: &Record) -> Result<u64> {
+        let mut hash = Xxh3Default::new();
+        let mut offset = record.stdout.offset;
+        let mut buffer = vec![0; (self.length - offset).min(BUFFER_BYTES) as usize];
+        while offset < self.length {
+            let part = &mut buffer[..(self.length - offset).min(BUFFER_BYTES) as usize];
+            self.file.read_exact_at(part, offset).on_path("read", &self.path)?;
+            hash.update(part);
+            offset += part.len() as u64;
+        }
+
+        if !record.files.is_empty() || !record.folders.is_empty() {
+            let files = Vec::from_iter(record.files.iter().map(|file| (&file.path, file.bytes, file.mode)));
+            hash.update(&hash_value(&(files, &record.folders)).to_le_bytes());
+        }
+        Ok(hash.digest().max(1))
+    }
+
+    /// Of everything from `offset` on, keeps only the last `bytes`, without secrets. Returns them.
+    pub fn keep_end(&mut self, offset: u64, bytes: u64, masker: &Masker) -> Result<Vec<u8>> {
         // More, because a secret may begin before these bytes.
         let mut end = vec![0; (2 * bytes).min(self.length - offset) as usize];
         let from = self.length - end.len() as u64;
         self.file.read_exact_at(&mut end, from).on_path("read", &self.path)?;
         masker.mask(&mut end);
+        end.drain(..end.len().saturating_sub(bytes as usize));
+
         self.truncate(offset)?;
-        self.append(&end[end.len().saturating_sub(bytes as usize)..])
+        self.append(&end)?;
+        Ok(end)
     }
 
     /// Appends the files in a folder, sorted by name, and lists them in the record. The inner error says why the folder

@@ -3,13 +3,14 @@
 pub use document::amounts::{format_bytes, format_count, format_number};
 use task_model::api::Reserved;
 
-/// Returns a duration in at most two units: `0.4 s`, `42 s`, `3 min 20 s`, `5 h 2 min`.
+/// Returns a duration in at most two units: `0.4 s`, `42 s`, `3 min 20 s`, `5 h 2 min`, `4 days 6 h`.
 pub fn format_seconds(seconds: f64) -> String {
     match seconds.round() as u64 {
         ..10 => format!("{seconds:.1} s"),
         whole @ ..120 => format!("{whole} s"),
         whole @ ..3_600 => format!("{} min {} s", whole / 60, whole % 60),
-        whole => format!("{} h {} min", whole / 3_600, whole % 3_600 / 60),
+        whole @ ..259_200 => format!("{} h {} min", whole / 3_600, whole % 3_600 / 60),
+        whole => format!("{} days {} h", whole / 86_400, whole % 86_400 / 3_600),
     }
 }
 

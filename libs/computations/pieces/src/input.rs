@@ -52,8 +52,8 @@ impl Stored for PieceInput {}
 impl PieceInput {
     /// Keeps what a later step needs of a record.
     pub fn shorten_record(record: Record) -> Record {
-        let Record { id, start, stdout, heading_bytes, heading_hash, files, folders, .. } = record;
-        Record { id, start, stdout, heading_bytes, heading_hash, files, folders, ..Record::default() }
+        let Record { id, start, content, stdout, heading_bytes, heading_hash, files, folders, .. } = record;
+        Record { id, start, content, stdout, heading_bytes, heading_hash, files, folders, ..Record::default() }
     }
 
     /// Returns the results of the earlier run.
@@ -69,10 +69,9 @@ impl PieceInput {
     pub fn version(&self) -> u64 {
         match self {
             Self::Chunk(chunk) => chunk.hash,
-            // A piece counts once per start.
-            Self::Earlier(record) => hash_value(&(record.id, record.start)),
+            Self::Earlier(record) => hash_value(&record.identify_result()),
             Self::Object(version) => hash_value(version),
-            Self::Group(records) => hash_value(&Vec::from_iter(records.iter().map(|record| (record.id, record.start)))),
+            Self::Group(records) => hash_value(&Vec::from_iter(records.iter().map(Record::identify_result))),
         }
     }
 

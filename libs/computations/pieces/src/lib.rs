@@ -58,7 +58,7 @@ pub use merge::{Conflict, FileMerger};
 pub use object::{OBJECT_FOLDER, ObjectVersion, locate_copy};
 pub use options::{Parsed, RunOptions};
 pub use origin::Origin;
-pub use record::{BatchPlace, Ending, Extent, OutputFile, OutputFolder, Record, Start};
+pub use record::{BatchPlace, Ending, Extent, OutputFile, OutputFolder, Record, Start, VariableHashes};
 pub use remove::remove_folder;
 pub use save::{FileSink, Permissions, SaveReport, Saver};
 pub use secrets::{MIN_MASKED_BYTES, Masker};
@@ -72,4 +72,4 @@ pub use template::{
     CommandLine, Folders, Invocation, Template,
     names::{GPU_VARIABLE, WORKER_VARIABLE},
 };
-pub use text::{RawText, find_last_lines, list_texts};
+pub use text::{RawText, find_last_lines, is_binary, list_texts};

@@ -129,4 +129,7 @@ pub struct Observation {
     /// Why some of its work was not seen. The paths that its command names count then, too.
     #[serde(skip_serializing_if = "is_default")]
     pub blind_spot: Option<String>,
+    /// An output below the working folder that it had first looked for in vain, until a start has named that.
+    #[serde(skip_serializing_if = "is_default")]
+    pub sought_output: Option<RawText>,
 }

@@ -13,7 +13,7 @@ pub use self::{
     history::{Edition, EditionId, History},
     writers::Writers,
 };
-use crate::{ListedPiece, Record, SeenPath, Signature, observed::Observation};
+use crate::{ListedPiece, Record, SeenPath, Signature, VariableHashes, observed::Observation};
 
 /// What all pieces depend on now.
 #[derive(Debug, Clone, Default)]
@@ -46,6 +46,11 @@ pub trait FileView {
         Err(Cause::without_path(CauseKind::Unrecorded))
     }
 
+    /// Compares the variables that the scripts of a piece name, unless its observation has all of them.
+    fn check_variables(&self, _: &ListedPiece, _: &Record) -> VariableCheck {
+        VariableCheck::default()
+    }
+
     /// Notes that a record counts.
     fn note_reuse(&self, _record: &Record) {}
 }
@@ -57,4 +62,13 @@ pub struct ObservationCheck {
     pub renewed: Option<Observation>,
     /// A change that was passed over.
     pub kept: Option<Cause>,
+}
+
+/// The variables of a record, compared with those of now.
+#[derive(Debug, Clone, Default)]
+pub struct VariableCheck {
+    /// The variables to store in the record, if they differ.
+    pub renewed: Option<VariableHashes>,
+    /// The first change.
+    pub change: Option<Cause>,
 }

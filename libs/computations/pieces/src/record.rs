@@ -1,16 +1,19 @@
 //! What a piece did, and where its outputs are. The names of the fields and variants are a [format](crate::stored).
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Permissions, PieceId, RawText, SeenPath, format::format_seconds, observed::Observation, plan::EditionId,
-    stored::is_default,
+    Permissions, PieceId, RawText, SeenPath, format::format_seconds, hash_value, observed::Observation,
+    plan::EditionId, stored::is_default,
 };
 
 /// Identifies one start of a run: its time in milliseconds since 1970.
 pub type Start = u64;
+
+/// Hashes of the values of variables, by their names.
+pub type VariableHashes = BTreeMap<String, u64>;
 
 /// How the command of a piece ended.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -153,7 +156,7 @@ pub struct Record {
     /// Length of the kept end of standard error.
     #[serde(skip_serializing_if = "is_default")]
     pub stderr_bytes: u64,
-    /// Last lines of standard error after a failure; otherwise only one.
+    /// After a failure, the last lines of standard error, or else of standard output. Otherwise one of standard error.
     #[serde(skip_serializing_if = "is_default")]
     pub last_lines: Vec<String>,
     /// Exit code of a success, which `--ok-exit` has allowed if it is not 0.
@@ -168,6 +171,18 @@ pub struct Record {
     /// True if standard output is a text whose last line has no line break.
     #[serde(skip_serializing_if = "is_default")]
     pub lacks_line_break: bool,
+    /// True if standard output is no text. Only an output without a last line break is examined.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_binary: bool,
+    /// Hash of the standard output, files and folders of a success; 0 if an earlier version has stored the record.
+    #[serde(skip_serializing_if = "is_default")]
+    pub content: u64,
+    /// If it was seen to connect to a server, the time of its end, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "is_default")]
+    pub connected: Option<u64>,
+    /// The variables that its scripts name and that were set, unless its observation has all of them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub variables: Option<VariableHashes>,
     /// Warnings about it, which the status repeats when it is reused.
     #[serde(skip_serializing_if = "is_default")]
     pub notes: Vec<String>,
@@ -214,6 +229,15 @@ impl Record {
     /// Returns the time at which it was computed, in milliseconds since 1970; on a cluster, that of its start.
     pub fn find_computed(&self) -> u64 {
         self.start.max(self.ended / 1_000)
+    }
+
+    /// Returns values that change whenever its result does.
+    pub fn identify_result(&self) -> (PieceId, u64) {
+        match self.content {
+            // A piece counts once per start.
+            0 => (self.id, self.start),
+            content => (self.id, hash_value(&(content, self.heading_bytes, self.heading_hash))),
+        }
     }
 
     /// Returns true if the first piece of its batch has the outputs.

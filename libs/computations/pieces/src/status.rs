@@ -63,7 +63,7 @@ pub struct FailedPiece {
     pub reason: String,
     /// Number of attempts.
     pub attempts: u32,
-    /// Last lines of standard error.
+    /// Last lines of standard error; if that is empty, of standard output.
     pub last_lines: Vec<String>,
 }
 

@@ -13,6 +13,8 @@ use task_model::text::{escape_invisible, find_disguise};
 
 /// Maximum characters of a line in a report.
 const MAX_LINE_CHARACTERS: usize = 300;
+/// Greatest average distance between the spaces and line breaks of a text that is not UTF-8.
+const MAX_WORD_BYTES: usize = 40;
 
 /// Bytes that are usually text. JSON has a string, or a list of bytes if they are not UTF-8. [`fmt::Display`] escapes
 /// everything that could affect a terminal.
@@ -114,6 +116,15 @@ pub fn find_last_lines(text: &[u8], count: usize) -> Vec<String> {
     let mut lines: Vec<String> = lines.take(count).map(show).collect();
     lines.reverse();
     lines
+}
+
+/// Returns true if some bytes of an output are no text in any common encoding.
+pub fn is_binary(bytes: &[u8]) -> bool {
+    let is_control = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && *byte != b'\x1b';
+    // Texts in encodings other than UTF-8 have spaces, digits or line breaks between their letters.
+    let invalid: usize = bytes.utf8_chunks().map(|chunk| chunk.invalid().len()).sum();
+    let has_words = bytes.iter().filter(|byte| byte.is_ascii_whitespace()).count() * MAX_WORD_BYTES >= bytes.len();
+    bytes.iter().any(is_control) || (invalid > bytes.len() / 10 && !has_words && bytes.len() > MAX_WORD_BYTES)
 }
 
 /// Removes the sequences with which programs choose colors and move the cursor.

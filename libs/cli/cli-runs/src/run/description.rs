@@ -1,12 +1,12 @@
 //! Turns the options of `run` into the description of a run, for this computer and for a cluster.
 
-use std::path::Path;
+use std::{ffi::OsString, path::Path};
 
 use cli_base::{CommandResult, failure::Failure};
 use computation::{MAX_RETRIES, find_variable_problem};
 use pieces::{CommandLine, Parsed, RawText, RunDescription, RunOptions, Source};
 
-use super::EXAMPLE;
+use super::{EXAMPLE, find_value_separator, warn};
 use crate::{bucket::parse_address, options::ComputationOptions};
 
 pub fn describe_run(options: &ComputationOptions) -> Result<RunDescription, Failure> {
@@ -25,10 +25,15 @@ pub fn describe_run(options: &ComputationOptions) -> Result<RunDescription, Fail
         pieces.rows.as_ref().map(|_| Source::Rows),
         pieces.chunks.as_ref().map(|_| Source::Chunks(run.chunk_rules())),
     ];
+    let separator = find_value_separator(pieces.command.iter().map(OsString::as_os_str));
     if !run.has_one_source(files.iter().flatten().count()) {
         let message = "expected exactly one source of pieces: --each, --lines, --rows, --range, --grid, --chunks, --from or --split; or --once for none";
-        return Err(Failure::usage(message).hint(EXAMPLE));
+        return Err(Failure::usage(message).hint(separator.map_or(EXAMPLE, |(_, hint)| hint)));
     }
+    if let Some((separator, hint)) = separator.filter(|_| !options.run.once) {
+        warn(format!("`{separator}` is passed to the command as it is; unlike in GNU parallel, {hint}"));
+    }
+
     let description = RunDescription::new(options.name.to_string(), run, command, files.into_iter().flatten().next());
     description.check_combination()?;
     Ok(description)

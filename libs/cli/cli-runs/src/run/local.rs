@@ -217,6 +217,11 @@ fn find_signal(stop: Stop) -> Option<i32> {
 }
 
 fn warn_about_cluster_options(options: &ComputationOptions, global: &GlobalOptions, has_gpus: bool) {
+    if options.timeout.is_some() {
+        let hint = "--piece-time-limit ends a piece that takes too long, and --time-limit the whole run";
+        warn(format!("--timeout has no effect on this computer; {hint}"));
+    }
+
     let revision = &options.revision_options;
     let unused = [
         ("--gpu", options.run.gpu > 0 && !has_gpus),
@@ -226,7 +231,6 @@ fn warn_about_cluster_options(options: &ComputationOptions, global: &GlobalOptio
         ("--split-image", options.split_image.is_some()),
         ("--join-image", options.join_image.is_some()),
         ("--detach", options.pieces.detach),
-        ("--timeout", options.timeout.is_some()),
         ("--on-failure", revision.on_failure.is_some()),
         ("--ready-deadline", revision.ready_deadline.is_some()),
         ("--target", revision.target.is_some()),

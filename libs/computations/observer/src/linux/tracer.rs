@@ -10,6 +10,7 @@ mod imports;
 mod paths;
 mod pipes;
 mod ptrace;
+mod servers;
 
 use std::{
     collections::{HashMap, HashSet},

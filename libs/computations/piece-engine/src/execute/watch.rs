@@ -1,7 +1,7 @@
 //! Decides which commands run observed, and applies each trace to its attempt: obstacles, pipes and `--collect`.
 
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
     collections::{BTreeMap, HashMap},
     path::{Path, PathBuf},
     sync::Arc,
@@ -17,6 +17,7 @@ use super::{
     collect::{Collector, MatchingFiles},
     pipe_failures::apply_pipe_failures,
 };
+use crate::clock::read_clock;
 
 const WITHOUT_OBSERVING: &str = "it follows only the files that the command names";
 
@@ -95,6 +96,8 @@ pub struct CommandWatch {
     tracer: Option<Tracer>,
     /// True if the latest command was started by the tracer.
     is_observed: bool,
+    /// True if that command has connected to a server. A resident process may keep the connection for later pieces.
+    has_connected: Cell<bool>,
     opening: RefCell<Option<Trace>>,
     trace: RefCell<Trace>,
     call: RefCell<CallFiles>,
@@ -169,6 +172,7 @@ impl CommandWatch {
             may_collect: true,
             tracer: None,
             is_observed: false,
+            has_connected: Cell::default(),
             opening: RefCell::default(),
             trace: RefCell::default(),
             call: RefCell::default(),
@@ -196,6 +200,7 @@ impl CommandWatch {
     /// Decides whether the next command runs observed.
     pub(crate) fn choose(&mut self, executor: &Executor, subject: WatchSubject<'_>) {
         self.is_observed = false;
+        self.has_connected.set(false);
         if !self.is_wanted || !self.start_tracer(executor) {
             return;
         }
@@ -249,6 +254,7 @@ impl CommandWatch {
         let mut opening = tracer.take_trace();
         let mut trace = self.trace.borrow_mut();
         trace.obstacle = opening.obstacle.take();
+        trace.has_connected |= opening.has_connected;
         trace.blind_spot = trace.blind_spot.take().or(opening.blind_spot.take());
         self.opening.borrow_mut().get_or_insert_default().extend(opening);
     }
@@ -310,9 +316,11 @@ impl CommandWatch {
 impl WatchedAttempt<'_> {
     /// Fails the attempt if its pipes require that, and otherwise copies the files of `--collect` into `out`.
     pub fn end(self, finished: &mut Finished, out: &Path, masker: &Masker) {
-        let CommandWatch { policy, trace, .. } = self.watch;
+        let CommandWatch { policy, trace, has_connected, .. } = self.watch;
         let mut trace = trace.borrow_mut();
         self.watch.tracer().into_iter().for_each(|tracer| trace.extend(tracer.take_trace()));
+        has_connected.set(has_connected.get() || trace.has_connected);
+        finished.record.connected = has_connected.get().then(|| read_clock() / 1_000);
         hide_secrets(&mut trace, masker);
         self.watch.opening.borrow_mut().iter_mut().for_each(|opening| hide_secrets(opening, masker));
         if let Some(obstacle) = &trace.obstacle {

@@ -19,7 +19,8 @@ use serde::Serialize;
 use super::memory::Memory;
 use crate::{
     follow::{PROGRAM_PREFIX, fingerprint::read_path},
-    observe::{ObservedFiles, StartFacts, Surroundings},
+    observe::{ObservedFiles, StartFacts, Surroundings, VariableRules},
+    shell_functions::FUNCTION_PREFIX,
     sources::{FileSearch, OwnOutputs, RemovedFiles},
 };
 
@@ -61,6 +62,8 @@ pub struct ExplainedPath {
     pub path: RawText,
     /// Changes to the path since the piece ran.
     pub changes: Vec<String>,
+    #[serde(skip)]
+    is_set_variable: bool,
 }
 
 impl ExplainedPath {
@@ -74,7 +77,7 @@ impl ExplainedPath {
             || (path.is_absolute() && path.iter().any(|name| name == "bin" || name == "lib"));
         match self.usage {
             PathUse::System | PathUse::Searched => true,
-            PathUse::LookedUp => !self.path.0.contains(&b'>'),
+            PathUse::LookedUp => !self.path.0.contains(&b'>') && !self.is_set_variable,
             PathUse::Wrote | PathUse::Removed | PathUse::Logged | PathUse::Named => false,
             // `--call` looks for modules that would hide those of Python.
             PathUse::Missing => path.is_absolute() || path.extension().is_some_and(|extension| extension == "py"),
@@ -103,7 +106,14 @@ impl RunInspector {
         };
         let start = StartFacts { ignored: given.ignored.clone(), ..StartFacts::default() };
         let command = folder.read_status()?.command;
-        let surroundings = Surroundings { folder, own: own.clone(), start, command, read_variable: &read_variable };
+        let surroundings = Surroundings {
+            folder,
+            own: own.clone(),
+            start,
+            command,
+            read_variable: &read_variable,
+            variables: VariableRules::default(),
+        };
         let files = ObservedFiles::open(surroundings, memory.writes.clone())?;
         Ok(Self { folder: folder.clone(), memory, files, own })
     }
@@ -122,6 +132,8 @@ impl RunInspector {
     pub fn explain_piece(&self, piece: &Piece, record: &Record) -> Vec<ExplainedPath> {
         let observed = record.observed.iter().flat_map(|observed| self.files.explain(piece, observed));
         let explain = |(ObservedPath(path, state), changes)| {
+            let is_set_variable =
+                matches!(state, PathState::Variable(1..)) && !path.0.starts_with(FUNCTION_PREFIX.as_bytes());
             let path = match &state {
                 PathState::Program(Some(found)) | PathState::Library(Some(found)) => {
                     RawText([&path.0[..], b" -> ", &found.0].concat())
@@ -129,12 +141,13 @@ impl RunInspector {
                 PathState::Variable(_) => RawText([b"$", &path.0[..]].concat()),
                 _ => path,
             };
-            ExplainedPath { usage: name_use(&state), path, changes }
+            ExplainedPath { usage: name_use(&state), path, changes, is_set_variable }
         };
         let named = self.compare_named(record).map(|(path, cause)| ExplainedPath {
             usage: PathUse::Named,
             path,
             changes: cause.iter().map(|cause| cause.describe(false)).collect(),
+            is_set_variable: false,
         });
         let mut paths: Vec<ExplainedPath> = observed.map(explain).chain(named).collect();
         paths.sort_unstable();
@@ -170,8 +183,11 @@ impl RunInspector {
         Some(Cause { kind, path: path.clone() })
     }
 
-    /// Returns a reason for which the same command would run pieces again, or other pieces.
-    pub fn find_change(&self) -> Result<Option<String>> {
+    /// Returns a reason for which the same command would run pieces again, or other pieces. Each step of a pipeline may
+    /// have its own variables, so those do not count.
+    pub fn find_change(mut self) -> Result<Option<String>> {
+        self.files.skips_named_variables = true;
+
         let list = self.memory.last_start.list.as_ref().filter(|(path, _)| path.as_path().exists());
         if let Some(cause) = list.and_then(|(path, state)| self.compare_file(path, *state)) {
             return Ok(Some(cause.describe(false)));
@@ -221,12 +237,12 @@ impl RunInspector {
         let mut results = HashSet::new();
         for state in earlier.open_data()?.read_pieces() {
             let record = state?.record.filter(|record| !record.follows_in_batch());
-            results.extend(record.map(|record| (record.id, record.start)));
+            results.extend(record.as_ref().map(Record::identify_result));
         }
         let mut read = HashSet::new();
         for state in self.folder.open_data()?.read_pieces() {
             let input = state?.listed.input;
-            read.extend(input.iter().flat_map(PieceInput::list_records).map(|record| (record.id, record.start)));
+            read.extend(input.iter().flat_map(PieceInput::list_records).map(Record::identify_result));
         }
         Ok(read == results)
     }

@@ -23,6 +23,7 @@ pub(super) fn join_pieces(pool: &Pool<'_>, data: &LocalData, template: &Template
     let record = match find_joined(data.list_joins()?, stamp, &pool.context.run.options, read_named, pool.files) {
         Ok(record) => {
             pool.files.note_reuse(&record);
+            pool.tracker.lock().note_reused_join(&record);
             Record { cpu_micros: 0, ..record }
         }
         Err(cause) => {
@@ -51,12 +52,14 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
     let Some(record) = record? else { return Ok(None) };
     pool.files.named.settle_join(&mut pool.memory.lock().shared, record.began);
     let program = template.find_searched_program();
+    let listed = &ListedPiece { id: PieceId::JOIN, ..ListedPiece::default() };
     let piece = RecordedPiece {
-        listed: &ListedPiece { id: PieceId::JOIN, ..ListedPiece::default() },
+        listed,
         companions: vec![],
         named: before.iter().collect(),
         own_files: vec![],
         program: program.as_ref(),
+        own_command: pool.files.named.find_own_command(listed),
         list_patterns: &Vec::new,
         read_earlier: &|| super::work::find_last_observation(data.list_joins().ok()?),
         finds_secret: &|text| pool.context.executor.finds_secret(text),
@@ -71,6 +74,7 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
         let earlier = data.list_joins()?.into_iter().next().unwrap_or_default().seen;
         record.seen =
             Writers::default().explain_changes(&record, &before, read_named(pool, template, &before), &earlier);
+        record.variables = pool.files.hash_variables(listed, &record);
     }
     Ok(Some(record))
 }

@@ -26,6 +26,8 @@ pub(super) struct Memory {
     /// The Git commits of the latest starts.
     pub commits: BTreeMap<Start, String>,
     pub last_start: StartSettings,
+    /// The first start by a version that records the variables of scripts.
+    pub variables_since: Option<Start>,
 }
 
 /// Data for checking the results of a start without its command line.

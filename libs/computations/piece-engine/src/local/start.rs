@@ -1,11 +1,11 @@
 //! Plans a start on this computer: reads the files of the run and of its pieces, and asks the planner.
 
-use std::fs::File;
+use std::{collections::HashSet, fs::File, path::Path};
 
 use jiff::Timestamp;
 use pieces::{
-    IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceKind, PieceList, RawText, Record, Result,
-    Source, Start, hash_value,
+    GPU_VARIABLE, IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceKind, PieceList, RawText,
+    Record, Result, Source, Start, hash_value,
     local::{Description, PlanHead, PlanWriter, PlannedPiece, RunFolder, list_landmarks},
     packages::PACKAGES_PART,
     results::RunData as _,
@@ -27,7 +27,7 @@ use crate::{
         Follower,
         fingerprint::{read_change_time, read_path},
     },
-    observe::{ObservedFiles, StartFacts, Surroundings, WriteMemory, list_lookup_variables},
+    observe::{ObservedFiles, StartFacts, Surroundings, VariableRules, WriteMemory, list_lookup_variables},
     planner::{Decision, Planner},
 };
 
@@ -73,12 +73,17 @@ impl LocalRun {
         let planner =
             Planner::new(history, &with_results, &basis, options.reuse(), start).for_run(&self.description, commands);
         let planner = if !options.no_observe && observer::is_observed() { planner.within_observer() } else { planner };
+        let mut exempt = HashSet::from_iter(follower.list_signed_variables());
+        if !self.gpus.is_empty() {
+            exempt.insert(GPU_VARIABLE.to_owned());
+        }
         let surroundings = Surroundings {
             folder,
             own: self.own_outputs.clone(),
             start: StartFacts { time: start, settings: basis.settings, ignored: self.paths.ignored.clone(), has_lock },
             command: self.description.show_command(),
             read_variable: &|name| self.executor.read_variable(name),
+            variables: VariableRules { exempt, scripts: follower.list_code().map(Path::to_owned).collect() },
         };
         let observed = ObservedFiles::open(surroundings, memory.writes.clone())?;
         if let Some((killed, data)) = killed.filter(|_| !options.again) {
@@ -91,7 +96,8 @@ impl LocalRun {
             }
             memory.writes = observed.settle_killed(killed, find_last_sign_of_life(folder));
         }
-        let files = StartFiles::new(follower, observed, options.no_observe);
+        let variables_since = *memory.variables_since.get_or_insert(start);
+        let files = StartFiles::new(follower, observed, options.no_observe, variables_since);
         Ok((Opening { description, memory, planner, start }, files))
     }
 

@@ -235,7 +235,8 @@ impl WorkerThread<'_> {
                 pool.files.hide_ignored(after),
                 &paths.earlier,
             );
-            Record { seen, ..record }
+            let record = Record { seen, ..record };
+            Record { variables: pool.files.hash_variables(listed, &record), ..record }
         };
         records.into_iter().zip(pieces.iter().zip(paths)).map(complete).collect()
     }
@@ -259,6 +260,7 @@ impl WorkerThread<'_> {
             named: paths.iter().chain(companions().map(|(_, paths)| paths)).flat_map(|paths| &paths.before).collect(),
             own_files: own_files.collect(),
             program: self.program.as_ref(),
+            own_command: named.find_own_command(&pieces[0]),
             list_patterns: &|| if pieces.len() == 1 { named.list_patterns(&pieces[0]) } else { vec![] },
             read_earlier: &|| find_last_observation(self.earlier.find_all(pieces[0].id).ok()?),
             finds_secret: &|text| self.pool.context.executor.finds_secret(text),

@@ -15,6 +15,7 @@ pub(super) use self::folders::FolderVerdict;
 use super::{
     ObservedFiles,
     links::hash_link,
+    lookups::is_lookup_variable,
     origins::{OWN_RUN, OutdatedFile},
     places::{is_named_log, is_sqlite_log},
     states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
@@ -111,6 +112,10 @@ impl ObservedFiles {
         let (kind, now) = match state {
             PathState::Variable(hash) => {
                 let name = path.to_string();
+                if !is_lookup_variable(&name) && (self.skips_named_variables || self.is_exempt(&name)) {
+                    return None;
+                }
+
                 let now = self.lookups.hash_variable(&name, &self.places);
                 let cause = match name_function(&name) {
                     Some(function) => change(CauseKind::Function, &function.into()),

@@ -194,7 +194,7 @@ impl KeptFiles {
     /// Returns the paths so far that count for a piece.
     pub fn select(&self, files: &ObservedFiles, piece: &Piece) -> Observation {
         let paths = self.led.select(&ValueTexts::new(piece, &files.places)).cloned().collect();
-        Observation { sets: Vec::from_iter(self.common), paths, blind_spot: None }
+        Observation { sets: Vec::from_iter(self.common), paths, ..Observation::default() }
     }
 
     /// Lets these paths count for all pieces from now on, whatever leads to them. Returns the set of all such paths.

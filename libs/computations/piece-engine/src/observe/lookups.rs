@@ -40,9 +40,14 @@ const LIBRARY_VARIABLE: &str = "LD_LIBRARY_PATH";
 /// Linux reads this much of a program for its line `#!`.
 const HEAD_BYTES: u64 = 256;
 
-/// Returns the names of all variables that observed results may depend on.
+/// Returns the names of the variables by which programs, libraries and modules are found.
 pub(crate) fn list_lookup_variables() -> impl Iterator<Item = &'static str> {
     MODULE_VARIABLES.iter().flat_map(|(_, names)| *names).copied().chain(["PATH", LIBRARY_VARIABLE])
+}
+
+/// Returns true if a piece may depend on a variable that none of its scripts names.
+pub(super) fn is_lookup_variable(name: &str) -> bool {
+    name.starts_with(FUNCTION_PREFIX) || MODULE_VARIABLES.iter().any(|(_, names)| names.contains(&name))
 }
 
 /// What the kernel does for a program without a call that could be seen.
@@ -105,10 +110,14 @@ impl Lookups {
         self.programs.lock().entry(name.clone()).or_insert_with(search).clone()
     }
 
-    /// Returns a hash of the value of a variable that a move of the project keeps.
+    /// Returns a hash of the value of a variable that a move of the project keeps; 0 if it is not set.
     pub fn hash_variable(&self, name: &str, places: &Places) -> u64 {
         let hash = |value: &OsString| hash_value(&places.remove_working_folder(value.as_encoded_bytes()));
-        self.variables.get(name).map(hash).or_else(|| self.functions.get(name).copied()).unwrap_or(0)
+        if is_lookup_variable(name) {
+            return self.variables.get(name).map(hash).or_else(|| self.functions.get(name).copied()).unwrap_or(0);
+        }
+        // The variables that Marea sets for the commands do not count.
+        std::env::var_os(name).as_ref().map_or(0, hash)
     }
 
     /// Returns the variables of the exported functions, and one that changes with their names.

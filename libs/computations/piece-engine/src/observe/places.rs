@@ -234,6 +234,25 @@ impl Places {
         self.list_working_folders().chain(&self.state).any(|own| strip_folder(own, folder).is_some())
     }
 
+    /// Returns true for an absolute path that is not the project's. A run in `/`, where many containers start, does not
+    /// own the system.
+    pub fn is_foreign(&self, path: &Path) -> bool {
+        self.strip_working_folder(path).is_none() || self.here == Path::new("/")
+    }
+
+    /// Returns an absolute path without the folders that it shares with the project. Their names say nothing about it.
+    pub fn strip_common_folders<'p>(&self, path: &'p Path) -> &'p [u8] {
+        let below = || self.here.ancestors().find_map(|folder| strip_folder(path, folder));
+        self.strip_working_folder(path).or_else(below).unwrap_or(path.as_os_str().as_encoded_bytes())
+    }
+
+    /// Returns true for a path in a hidden folder of the home folder, where version managers install programs.
+    pub fn is_tool_of_home(&self, path: &Path) -> bool {
+        let Some(rest) = self.home.as_ref().and_then(|home| strip_folder(path, home)) else { return false };
+        let is_own = [&b".config/"[..], b".local/bin/"].iter().any(|folder| rest.starts_with(folder));
+        rest.starts_with(b".") && rest.contains(&b'/') && !is_own && self.strip_common_folders(path).len() >= rest.len()
+    }
+
     pub fn is_in_state(&self, path: &Path) -> bool {
         self.state.iter().any(|state| strip_folder(path, state).is_some())
     }
@@ -241,12 +260,9 @@ impl Places {
     /// Returns the kind of the file with this absolute path.
     pub fn classify(&self, path: &Path) -> PathClass {
         let bytes = path.as_os_str().as_encoded_bytes();
-        // The names of the folders above the project say nothing about it.
-        let own = self.strip_working_folder(path);
-        let rest = own.or_else(|| self.here.ancestors().find_map(|folder| strip_folder(path, folder))).unwrap_or(bytes);
+        let rest = self.strip_common_folders(path);
         let names = || rest.split(|byte| *byte == b'/');
-        // A run in `/`, where many containers start, does not own the system.
-        let is_foreign = own.is_none() || self.here == Path::new("/");
+        let is_foreign = self.is_foreign(path);
         let is_machine = is_foreign && MACHINE_FILES.iter().any(|start| bytes.starts_with(start.as_bytes()));
         // Other programs keep compiled code next to Python's bytecode, and it may be made from any file.
         let is_compiled = || {

@@ -10,6 +10,7 @@ use std::{
 use observer::{FileStat, FileUse, Trace};
 use pieces::{
     ListedPiece, PieceId, RawText, SeenPath,
+    local::VersionKind,
     observed::{Observation, ObservedPath, PathState},
     template::names::remove_dots,
 };
@@ -21,7 +22,7 @@ use super::{
     hash_quickly,
     kept::KeptFiles,
     listings::ListedFolders,
-    origins::Execution,
+    origins::{Execution, WrittenFile},
     races::Period,
     states::read_stat,
     uses::{ReadUses, TraceOwner, UseReader},
@@ -41,6 +42,8 @@ pub(crate) struct RecordedPiece<'p> {
     pub own_files: Vec<&'p SeenPath>,
     /// The program that Marea has looked up in `PATH` for it.
     pub program: Option<&'p RawText>,
+    /// The text of its command, unless all pieces have the same one.
+    pub own_command: Option<&'p [u8]>,
     /// Returns all patterns that the shell of the command expands; none if they are not known.
     pub list_patterns: &'p dyn Fn() -> Vec<RawText>,
     /// Returns the observation of its last success.
@@ -107,7 +110,8 @@ impl<'f> Recorder<'f> {
         }
         let owner = if self.kept.is_some() { TraceOwner::Resident } else { TraceOwner::Command };
         let (companions, unclaimed) = self.separate_writes(piece, &mut own);
-        let ReadUses { mut paths, mut sets, mut blind_spot, .. } = self.read_trace(piece, own, owner, number);
+        let ReadUses { mut paths, mut sets, mut blind_spot, written, .. } = self.read_trace(piece, own, owner, number);
+        let sought_output = self.find_sought_output(piece, &written);
         self.turn_into_logs(&mut paths, &unclaimed);
         let mut inherited = None;
         match &mut self.kept {
@@ -132,9 +136,20 @@ impl<'f> Recorder<'f> {
                 format!("Marea cannot observe all that the command does, because {reason}; for that part, it follows only the files that the command names")
             });
         }
-        let mut observation = Observation { blind_spot, ..files.share_paths(paths, number) };
+        let mut observation = Observation { blind_spot, sought_output, ..files.share_paths(paths, number) };
         observation.sets.extend(sets.into_iter().map(|(id, _)| id).chain(inherited));
         observation
+    }
+
+    /// Returns an output that the piece would have found in a second pass. One that the command does not name comes first.
+    fn find_sought_output(&self, piece: &RecordedPiece<'_>, written: &[WrittenFile]) -> Option<RawText> {
+        let is_sought = |file: &&WrittenFile| {
+            file.is_sought
+                && matches!(file.kind, VersionKind::Output(_))
+                && self.files.places.is_in_working_folder(&file.path)
+        };
+        let is_named = |file: &&WrittenFile| piece.named.iter().any(|seen| seen.path == file.path);
+        written.iter().filter(is_sought).min_by_key(is_named).map(|file| file.path.clone())
     }
 
     /// Leaves the files that companions have written to them, and takes those of this piece. Also returns the files to
@@ -189,6 +204,10 @@ impl<'f> Recorder<'f> {
         let find_patterns = |folder: &RawText| select_patterns(&(piece.list_patterns)(), folder);
         let texts = LazyCell::new(|| ValueTexts::new(&piece.listed.piece, &files.places));
         let has_value = &|path: &RawText| texts.find_form(&path.0).is_some();
+        let variables = match owner {
+            TraceOwner::Command | TraceOwner::Opening => files.list_command_variables(piece.own_command),
+            TraceOwner::Resident => Default::default(),
+        };
         let mut found = UseReader {
             files,
             piece: piece.listed.id,
@@ -205,7 +224,7 @@ impl<'f> Recorder<'f> {
             links: HashSet::new(),
             found: ReadUses::new(trace.blind_spot),
         }
-        .read_all(&trace.files);
+        .read_all(&trace.files, &variables);
         if trace.has_forgotten_folders {
             self.listed.clear();
         }

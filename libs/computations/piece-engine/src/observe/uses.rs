@@ -21,7 +21,7 @@ use pieces::{
 pub(super) use self::found::ReadUses;
 use self::written::{has_written, is_lock};
 use super::{
-    ObservedFiles,
+    NamedVariable, ObservedFiles,
     links::{Links, hash_link},
     listings::ListedFolders,
     lookups::Lookups,
@@ -89,6 +89,8 @@ struct Neighbors<'t> {
     created_folders: HashSet<&'t Path>,
     /// The sources of Python that the piece has opened.
     sources: HashSet<&'t Path>,
+    /// Names of the modules whose bytecode it has opened.
+    compiled: HashSet<&'t OsStr>,
     /// State now of each path that was opened for writing.
     written: HashMap<&'t Path, Option<FileStat>>,
 }
@@ -112,6 +114,11 @@ impl<'t> Neighbors<'t> {
                 used.has_any(&[Access::Read]) && used.path.extension().is_some_and(|own| own == "py")
             })
             .collect(),
+            compiled: select(|used| {
+                used.found.is_some() && used.path.as_os_str().as_encoded_bytes().ends_with(b".pyc")
+            })
+            .filter_map(Path::file_prefix)
+            .collect(),
             written: select(|used| used.has_any(&WRITES)).map(|path| (path, read_stat(path))).collect(),
         }
     }
@@ -122,7 +129,10 @@ impl<'t> Neighbors<'t> {
 }
 
 impl UseReader<'_, '_> {
-    pub fn read_all(mut self, uses: &[FileUse]) -> ReadUses {
+    /// `variables` are those that the command names.
+    pub fn read_all(mut self, uses: &[FileUse], variables: &[NamedVariable]) -> ReadUses {
+        self.add_variables(variables);
+
         let mut neighbors = Neighbors::new(uses);
         neighbors.relative_folders.extend(self.named_above.iter().map(PathBuf::as_path));
         let listed = uses.iter().filter(|used| used.has_any(&[Access::List, Access::Expand]));
@@ -148,6 +158,10 @@ impl UseReader<'_, '_> {
 
     fn add(&mut self, path: RawText, state: PathState) {
         self.found.add(self.order, ObservedPath(path, state));
+    }
+
+    fn add_variables(&mut self, variables: &[NamedVariable]) {
+        variables.iter().for_each(|variable| self.found.add(self.order, variable.to_observed()));
     }
 
     /// Adds the search in `PATH` that an access begins, and what a program needs without a call of its own.
@@ -295,6 +309,19 @@ impl UseReader<'_, '_> {
             }
             return;
         }
+
+        // Python only inspects a source whose bytecode is current.
+        let is_imported = || {
+            used.path.extension().is_some_and(|extension| extension == "py")
+                && used.path.file_prefix().is_some_and(|module| neighbors.compiled.contains(module))
+        };
+        if class == PathClass::Plain
+            && (is_read || is_imported())
+            && let Some(variables) = self.files.list_script_variables(&used.path, stat, used.has_any(&[Access::Run]))
+        {
+            self.add_variables(&variables);
+        }
+
         if self.is_surveyed && class == PathClass::Plain && !self.files.places.own.may_be_redirected(stat.inode) {
             return self.add(name, PathState::Inspected(describe_attributes(stat)));
         }

@@ -1,7 +1,7 @@
 //! Decides whether one of the earlier records of a piece, or of `--join`, still counts.
 
 use pieces::{
-    ListedPiece, PieceInput, Record, Reuse, RunOptions, SeenPath,
+    ListedPiece, PieceId, PieceInput, Record, Reuse, RunOptions, SeenPath,
     plan::{Cause, CauseKind, FileView, ObservationCheck, Writers},
 };
 
@@ -63,6 +63,13 @@ impl Planner {
             true => vec![],
             false => self.check_named(listed, &record, &mut kept, files)?,
         };
+        let variables = files.check_variables(listed, &record);
+        match variables.change {
+            Some(cause) if keeps_shared => _ = kept.get_or_insert(cause),
+            Some(cause) => return Err(cause),
+            None => {}
+        }
+
         let is_kept = kept.is_some() || is_of_kept_edition;
         if let Some(cause) = kept.filter(|_| !is_of_kept_edition) {
             self.kept.get_or_insert((0, cause)).0 += 1;
@@ -72,12 +79,13 @@ impl Planner {
             self.kept_earlier += 1;
             self.kept_changes = self.kept_changes.max(kept_changes);
         }
-        let is_current = seen == record.seen && renewed.is_none() && !is_kept;
+        let is_current = seen == record.seen && renewed.is_none() && variables.renewed.is_none() && !is_kept;
         Ok(match is_current && !record.is_format1 && record.edition == self.edition {
             true => Decision::Reuse(record),
             false => Decision::Refresh(Record {
                 seen,
                 observed: renewed.map(Box::new).or(record.observed),
+                variables: variables.renewed.or(record.variables),
                 kept_changes,
                 edition: self.edition,
                 is_format1: false,
@@ -124,14 +132,24 @@ pub fn find_joined(
     if options.pipefail && record.pipe_error.is_some() {
         return Err(Some(Cause::without_path(CauseKind::PipeError)));
     }
-    record
-        .observed
-        .iter()
-        .try_for_each(|observed| files.check_observed(&ListedPiece::default(), observed, false).map(drop))?;
-    let named = if record.is_fully_observed() {
-        vec![]
-    } else {
-        compare_paths(&record.seen, &read_named(&record.seen), &Writers::default())
-    };
-    named.into_iter().next().map_or(Ok(record), |(cause, _)| Err(Some(cause)))
+
+    let listed = ListedPiece { id: PieceId::JOIN, ..ListedPiece::default() };
+    let observed = record.observed.as_ref().map(|observed| files.check_observed(&listed, observed, false));
+    let renewed = observed.transpose()?.and_then(|check| check.renewed);
+    if !record.is_fully_observed() {
+        let changes = compare_paths(&record.seen, &read_named(&record.seen), &Writers::default());
+        if let Some((cause, _)) = changes.into_iter().next() {
+            return Err(Some(cause));
+        }
+    }
+
+    let variables = files.check_variables(&listed, &record);
+    if variables.change.is_some() {
+        return Err(variables.change);
+    }
+    Ok(Record {
+        observed: renewed.map(Box::new).or(record.observed),
+        variables: variables.renewed.or(record.variables),
+        ..record
+    })
 }

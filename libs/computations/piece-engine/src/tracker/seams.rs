@@ -9,6 +9,8 @@ type NamedPiece = (u32, String);
 pub(super) struct Seams {
     /// The first piece whose output lacks its last line break.
     unended: Option<NamedPiece>,
+    /// True if any output is no text. The others may then look like texts by chance.
+    has_binary: bool,
     /// Index of the last piece with an output.
     last_output: u32,
     /// Hash of one heading, with its piece.
@@ -24,6 +26,7 @@ impl Seams {
         if record.stdout.bytes > 0 {
             self.last_output = self.last_output.max(listed.index);
         }
+        self.has_binary |= record.is_binary;
         if record.lacks_line_break && self.unended.as_ref().is_none_or(|(first, _)| listed.index < *first) {
             self.unended = Some(name());
         }
@@ -35,12 +38,13 @@ impl Seams {
     }
 
     pub fn list_warnings(self) -> impl Iterator<Item = String> {
-        let glued = self.unended.filter(|(index, _)| *index < self.last_output).map(|(_, label)| {
-            format!(
-                "warning: the output of the piece `{label}` does not end with a line break, so the next output \
+        let glued =
+            self.unended.filter(|(index, _)| *index < self.last_output && !self.has_binary).map(|(_, label)| {
+                format!(
+                    "warning: the output of the piece `{label}` does not end with a line break, so the next output \
                  continues its last line; print one, or for tables with a heading, add --output-heading"
-            )
-        });
+                )
+            });
         let headings = self.heading.zip(self.other_heading).map(|((_, one), other)| {
             let [(_, first), (_, second)] = if one < other { [one, other] } else { [other, one] };
             format!(

@@ -3,7 +3,7 @@
 use std::{io::Read as _, os::unix::fs::FileExt as _};
 
 use document::csv::skip_byte_order_mark;
-use pieces::{BundleWriter, FileCursor, IoContext as _, ListedPiece, RawText, Record, Result};
+use pieces::{BundleWriter, Extent, FileCursor, IoContext as _, ListedPiece, RawText, Record, Result, is_binary};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::WorkContext;
@@ -27,7 +27,9 @@ pub(super) fn inspect_output(
         return Ok(());
     }
     // The answers of a resident process are whole lines, or bytes that their process has checked.
-    record.lacks_line_break = !context.run.work.is_resident() && lacks_line_break(record, bundle)?;
+    if !context.run.work.is_resident() {
+        inspect_end(record, bundle)?;
+    }
     let is_declared = context.run.options.output_heading;
     let mut expected = vec![];
     for (input, data) in pieces.iter().filter_map(|listed| listed.input.as_ref().zip(context.inputs)) {
@@ -56,13 +58,21 @@ pub(super) fn inspect_output(
     Ok(())
 }
 
-fn lacks_line_break(record: &Record, bundle: &BundleWriter) -> Result<bool> {
-    let mut end = [0; END_BYTES as usize];
-    let end = &mut end[..record.stdout.bytes.min(END_BYTES) as usize];
-    let offset = record.stdout.offset + record.stdout.bytes - end.len() as u64;
-    bundle.file().read_exact_at(end, offset).during(READ_OUTPUT)?;
-    let is_binary = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && *byte != b'\x1b';
-    Ok(!end.ends_with(b"\n") && !end.iter().any(is_binary))
+/// Notes whether an output that does not end with a line break is a text.
+fn inspect_end(record: &mut Record, bundle: &BundleWriter) -> Result<()> {
+    let Extent { offset, bytes, .. } = record.stdout;
+    let mut end = vec![0; bytes.min(END_BYTES) as usize];
+    let end_offset = offset + bytes - end.len() as u64;
+    bundle.file().read_exact_at(&mut end, end_offset).during(READ_OUTPUT)?;
+    if end.ends_with(b"\n") {
+        return Ok(());
+    }
+
+    let mut beginning = vec![0; bytes.min(BEGINNING_BYTES) as usize];
+    bundle.file().read_exact_at(&mut beginning, offset).during(READ_OUTPUT)?;
+    record.is_binary = is_binary(&beginning) || is_binary(&end);
+    record.lacks_line_break = !record.is_binary;
+    Ok(())
 }
 
 /// Reads the beginning of an output, beyond the end of its heading.

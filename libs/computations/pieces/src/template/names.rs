@@ -25,7 +25,7 @@ pub const WORKER_VARIABLE: &str = "MAREA_WORKER";
 /// Variable with the GPUs that a process may use.
 pub const GPU_VARIABLE: &str = "CUDA_VISIBLE_DEVICES";
 /// Variables that say where and when a command runs, not what it computes.
-const INCIDENTAL_VARIABLES: [&str; 11] =
+pub const INCIDENTAL_VARIABLES: [&str; 11] =
     ["HOME", "PWD", "OLDPWD", "PATH", "TMPDIR", "HOSTNAME", "PPID", "SHLVL", "_", WORKER_VARIABLE, GPU_VARIABLE];
 
 /// Stands for the working folder of the run at the beginning of a path. No path contains this byte.

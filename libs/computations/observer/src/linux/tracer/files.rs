@@ -20,6 +20,7 @@ use super::{
     paths::{NamedPath, OwnLinks},
     pipes::identify_pipe,
     ptrace::Tracee,
+    servers::{ServerWatch, parse_address},
 };
 use crate::{
     Access, FileStat, FolderEntry,
@@ -66,6 +67,7 @@ pub(super) struct FileWatch {
     is_elsewhere: bool,
     links: OwnLinks,
     closings: ClosingWatch,
+    servers: ServerWatch,
 }
 
 /// A call at which a thread has stopped.
@@ -86,6 +88,7 @@ impl FileWatch {
         self.is_elsewhere = false;
         self.links = OwnLinks::default();
         self.closings = ClosingWatch::default();
+        self.servers = ServerWatch::default();
     }
 
     /// Reports the written files that none of these processes has open any more.
@@ -148,8 +151,8 @@ impl StoppedCall<'_> {
             }
             Call::UseOpen(Access::List) => self.note_listing(self.locate_open(self.arguments[0] as i32)?),
             Call::UseOpen(access) => _ = self.note_access(access, &self.locate_open(self.arguments[0] as i32)?),
-            Call::Bind => self.watch.own_sockets.extend(self.read_socket()?.map(|socket| socket.absolute)),
-            Call::Connect => self.read_socket()?.into_iter().for_each(|socket| self.note_connection(&socket)),
+            Call::Bind => self.note_bind(&self.read_address()?)?,
+            Call::Connect => self.note_connect(&self.read_address()?)?,
             Call::Ring => {
                 // libuv uses a ring for files only with `IORING_SETUP_SQPOLL`, which is in the third field of 32 bits.
                 let uses_files = self.tracee.read_number(self.arguments[1].wrapping_add(8))? & 2 != 0;
@@ -339,20 +342,41 @@ impl StoppedCall<'_> {
         }
     }
 
-    /// Returns the path of the address of `bind` or `connect`, if it is a socket in a folder.
-    fn read_socket(&self) -> io::Result<Option<NamedPath>> {
+    /// Returns the address of `bind` or `connect`.
+    fn read_address(&self) -> io::Result<Vec<u8>> {
         let mut address = vec![0; (self.arguments[2] as usize).min(size_of::<libc::sockaddr_un>())];
         self.tracee.read_memory(self.arguments[1], &mut address)?;
+        Ok(address)
+    }
+
+    /// Returns the path in an address, if it is that of a socket in a folder.
+    fn locate_socket(&self, address: &[u8]) -> io::Result<Option<NamedPath>> {
         let path = address.strip_prefix(&(libc::AF_UNIX as u16).to_ne_bytes()).unwrap_or_default();
         let path = path.split(|byte| *byte == 0).next().filter(|path| !path.is_empty());
         path.map(|path| NamedPath::complete(self.tracee, libc::AT_FDCWD, path)).transpose()
     }
 
-    fn note_connection(&mut self, socket: &NamedPath) {
+    fn note_bind(&mut self, address: &[u8]) -> io::Result<()> {
+        if let Some(address) = parse_address(address) {
+            self.watch.servers.note_bind(self.tracee, self.arguments[0] as i32, address, self.events);
+        } else if let Some(socket) = self.locate_socket(address)? {
+            self.watch.own_sockets.insert(socket.absolute);
+        }
+        Ok(())
+    }
+
+    fn note_connect(&mut self, address: &[u8]) -> io::Result<()> {
+        if let Some(address) = parse_address(address) {
+            self.watch.servers.note_connect(self.tracee, self.arguments[0] as i32, address, self.events);
+        }
+        let Some(socket) = self.locate_socket(address)? else { return Ok(()) };
+
         let name = String::from_utf8_lossy(&socket.absolute);
         let is_system = SYSTEM_SOCKETS.iter().any(|part| name.contains(part)) || name.ends_with("/bus");
         if !is_system && !self.watch.own_sockets.contains(&socket.absolute) && socket.as_path().exists() {
+            self.events.write(&Event::Connection { local_port: None });
             self.note_blind_spot(&format!("which asks the daemon at {name}"));
         }
+        Ok(())
     }
 }

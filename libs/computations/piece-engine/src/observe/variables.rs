@@ -1,0 +1,228 @@
+//! The environment variables that the user's own code names. No system call shows which variables a process reads.
+
+mod names;
+mod scripts;
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    path::{Path, PathBuf},
+    sync::{Arc, OnceLock},
+};
+
+use observer::{FileKind, FileStat};
+use parking_lot::Mutex;
+use pieces::{
+    RawText,
+    observed::{Observation, ObservedPath, PathState, SetId},
+    template::names::INCIDENTAL_VARIABLES,
+};
+
+use self::{
+    names::{Evidence, find_names, list_words},
+    scripts::{has_installed_path, has_script_name, read_script},
+};
+use super::{ObservedFiles, places::PathClass, states::read_stat};
+use crate::{follow::fingerprint::stamp_file, shell_functions};
+
+/// `marea.Pool` lists the variables of its function in this one, because no file has the source of that function.
+const POOL_VARIABLE: &str = "MAREA_NAMED_VARIABLES";
+/// Beginning of the names of Marea's own variables.
+const OWN_PREFIX: &str = "MAREA_";
+/// Variables that each shell sets anew.
+const SHELL_VARIABLES: [&str; 4] = ["PWD", "OLDPWD", "SHLVL", "_"];
+/// Maximum number of names per script whose variables are not set. A script may contain a long table of codes.
+const MAX_UNSET_NAMES: usize = 1_000;
+/// Maximum number of scripts whose names are remembered. All are forgotten then.
+const MAX_REMEMBERED: usize = 10_000;
+
+/// What the options and the command of a run say about its variables.
+#[derive(Default)]
+pub(crate) struct VariableRules {
+    /// Variables that repeat nothing, or that are part of the signature.
+    pub exempt: HashSet<String>,
+    /// The code that the command runs or loads, from the working folder. These files are scripts whatever their names.
+    pub scripts: Vec<PathBuf>,
+}
+
+/// A variable that some code may read.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct NamedVariable {
+    pub name: String,
+    /// Hash of its value; 0 if it is not set.
+    pub hash: u64,
+    /// False if the name may mean something else.
+    pub is_certain: bool,
+}
+
+impl NamedVariable {
+    pub(super) fn to_observed(&self) -> ObservedPath {
+        ObservedPath(self.name.as_str().into(), PathState::Variable(self.hash))
+    }
+}
+
+pub(crate) type VariableList = Arc<[NamedVariable]>;
+
+/// The names that one start has found so far.
+pub(super) struct VariableMemory {
+    exempt: HashSet<String>,
+    /// Absolute paths.
+    scripts: HashSet<PathBuf>,
+    /// The text of each exported function of bash, by its name.
+    functions: BTreeMap<String, Vec<u8>>,
+    of_command: OnceLock<VariableList>,
+    /// By the stamps of the scripts.
+    of_scripts: Mutex<HashMap<u64, VariableList>>,
+    of_sets: Mutex<HashMap<SetId, VariableList>>,
+}
+
+impl VariableMemory {
+    pub fn new(exempt: HashSet<String>, scripts: HashSet<PathBuf>) -> Self {
+        Self {
+            exempt,
+            scripts,
+            functions: shell_functions::read_exported(),
+            of_command: OnceLock::new(),
+            of_scripts: Mutex::default(),
+            of_sets: Mutex::default(),
+        }
+    }
+}
+
+impl ObservedFiles {
+    /// Returns true if a change of a variable that a script names repeats nothing.
+    pub(crate) fn is_exempt(&self, name: &str) -> bool {
+        name.starts_with(OWN_PREFIX)
+            || SHELL_VARIABLES.contains(&name)
+            || self.variables.exempt.contains(name)
+            || self.is_ignored(Path::new(name))
+    }
+
+    /// Returns the variables in the command of a piece. `own` is its text, unless all pieces have the same command.
+    pub(crate) fn list_command_variables(&self, own: Option<&[u8]>) -> VariableList {
+        let scan = |text| {
+            let mut names = self.scan_code(text);
+            names.retain(|name, _| !INCIDENTAL_VARIABLES.contains(name));
+            names
+        };
+        if let Some(text) = own {
+            return self.read_values(scan(text));
+        }
+
+        Arc::clone(self.variables.of_command.get_or_init(|| {
+            let of_pool = std::env::var(POOL_VARIABLE).unwrap_or_default();
+            let mut names = scan(self.command.as_bytes());
+            names.extend(of_pool.split_whitespace().map(|name| (name, Evidence::Possible)));
+            self.read_values(names)
+        }))
+    }
+
+    /// Returns the variables in a file with this absolute path, if it is one of the user's scripts.
+    pub(super) fn list_script_variables(&self, path: &Path, stat: FileStat, is_run: bool) -> Option<VariableList> {
+        if stat.kind != FileKind::File || has_installed_path(path, &self.places) {
+            return None;
+        }
+        let is_script = has_script_name(path) || self.variables.scripts.contains(path);
+        if !is_script && !is_run && path.extension().is_some() {
+            return None;
+        }
+
+        let stamp = stamp_file(stat);
+        if let Some(known) = self.variables.of_scripts.lock().get(&stamp) {
+            return Some(Arc::clone(known));
+        }
+
+        let text = read_script(path, !is_script, &self.places).unwrap_or_default();
+        let variables = self.read_values(self.scan_code(&text));
+
+        let mut known = self.variables.of_scripts.lock();
+        if known.len() == MAX_REMEMBERED {
+            known.clear();
+        }
+        known.insert(stamp, Arc::clone(&variables));
+        Some(variables)
+    }
+
+    /// Returns the variables in the scripts among some paths from the working folder.
+    pub(crate) fn list_file_variables<'p>(&self, paths: impl Iterator<Item = &'p Path>) -> BTreeSet<NamedVariable> {
+        let mut variables = BTreeSet::new();
+        for path in paths.map(|path| self.places.locate(path)) {
+            let may_be_script =
+                has_script_name(&path) || path.extension().is_none() || self.variables.scripts.contains(&path);
+            if may_be_script
+                && self.places.classify(&path) == PathClass::Plain
+                && let Some(found) = read_stat(&path).and_then(|stat| self.list_script_variables(&path, stat, false))
+            {
+                variables.extend(found.iter().cloned());
+            }
+        }
+        variables
+    }
+
+    /// Returns the variables in the scripts that a piece has read. Earlier versions have not recorded them.
+    pub(crate) fn list_observed_variables(&self, observation: &Observation) -> BTreeSet<NamedVariable> {
+        let mut variables = self.list_file_variables(select_read(&observation.paths));
+        for id in &observation.sets {
+            variables.extend(self.list_set_variables(*id).iter().cloned());
+        }
+        variables
+    }
+
+    /// Does the same for a set and its parents.
+    fn list_set_variables(&self, id: SetId) -> VariableList {
+        let mut known = self.variables.of_sets.lock();
+        let mut pending = vec![];
+        let mut next = Some(id);
+        while let Some(id) = next.filter(|id| !known.contains_key(id)) {
+            let Some(set) = self.sets.lock().find(id) else { break };
+            next = set.parent;
+            pending.push((id, set));
+        }
+
+        let mut inherited = next.and_then(|id| known.get(&id).cloned()).unwrap_or_default();
+        for (id, set) in pending.into_iter().rev() {
+            let mut variables = self.list_file_variables(select_read(&set.paths));
+            if !variables.is_empty() {
+                variables.extend(inherited.iter().cloned());
+                inherited = variables.into_iter().collect();
+            }
+            known.insert(id, Arc::clone(&inherited));
+        }
+        inherited
+    }
+
+    /// Returns the names in some code, and in the exported functions of bash that it calls.
+    fn scan_code<'t>(&'t self, text: &'t [u8]) -> BTreeMap<&'t str, Evidence> {
+        let mut names = BTreeMap::new();
+        let mut uncalled = Vec::from_iter(&self.variables.functions);
+        let mut pending = vec![text];
+        while let Some(text) = pending.pop() {
+            names.extend(find_names(text));
+            let is_called =
+                |name: &str| list_words(name.as_bytes()).all(|part| list_words(text).any(|word| word == part));
+            pending.extend(uncalled.extract_if(.., |(name, _)| is_called(name)).map(|(_, text)| &text[..]));
+        }
+        names
+    }
+
+    fn read_values(&self, names: BTreeMap<&str, Evidence>) -> VariableList {
+        let mut variables = vec![];
+        for (name, evidence) in names.into_iter().filter(|(name, _)| !self.is_exempt(name)) {
+            let hash = self.lookups.hash_variable(name, &self.places);
+            variables.push(NamedVariable { name: name.to_owned(), hash, is_certain: evidence == Evidence::Certain });
+        }
+
+        variables.sort_by_key(|variable| (variable.hash == 0, !variable.is_certain));
+        variables.truncate(variables.partition_point(|variable| variable.hash != 0) + MAX_UNSET_NAMES);
+        variables.into()
+    }
+}
+
+/// Returns the files that a piece may have run. Python only inspects a source whose bytecode is current.
+fn select_read(paths: &[ObservedPath]) -> impl Iterator<Item = &Path> {
+    let is_python = |path: &RawText| path.0.ends_with(b".py");
+    paths.iter().filter_map(move |ObservedPath(path, state)| match state {
+        PathState::Read(_) => Some(path.as_path()),
+        PathState::Inspected(_) if is_python(path) => Some(path.as_path()),
+        _ => None,
+    })
+}

@@ -71,3 +71,23 @@ fn two_files_with_the_same_path_on_the_cluster_are_refused() {
     let line = format!("run x --image busybox --dry-run --each {} {} -- cat", outside.display(), inside.display());
     assert_reports(&user.run(&line), 2, &["would both be"]);
 }
+
+#[test]
+fn the_options_of_gnu_parallel_lead_to_those_of_marea() {
+    let user = User::new(PROGRAM);
+    let lines = [
+        ("run r --range 1..2 --timeout 30 -- echo", 0, "--piece-time-limit"),
+        ("run r --range 1..2 --tag -- echo", 2, "marea result NAME --table csv"),
+        ("run r --range 1..2 --halt=now,fail=1 -- echo", 2, "--fail-fast"),
+        ("run r --range 1..2 -N2 -- echo", 2, "--batch"),
+        ("run echo ::: a b", 2, "--grid"),
+        ("run r echo {} ::: a b", 2, "--grid"),
+        ("run r -- echo :::: list", 2, "--lines"),
+        ("run r --range 1..2 -- echo {} ::: a b", 0, "`:::` is passed to the command"),
+    ];
+    for (line, code, hint) in lines {
+        let ran = user.run(line);
+        assert_reports(&ran, code, &[hint]);
+        assert!(!ran.err.contains("similar") && !ran.err.contains("--image"), "{}", ran.err);
+    }
+}

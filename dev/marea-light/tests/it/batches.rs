@@ -54,7 +54,11 @@ fn a_failed_batch_is_halved_until_the_bad_pieces_are_known() {
     let user = User::new(PROGRAM);
     let text = "for n in {}; do echo $n; case $n in 3|12) ls | grep -q 'm[e]nded' || exit 4;; esac; done";
     let ran = user.run_shell("run some --range 1..16 --batch 8", text);
-    assert_reports(&ran, 1, &["failed: 3; 12: exit code 4", "14 of 16 pieces done"]);
+    assert_reports(
+        &ran,
+        1,
+        &["failed: 3: exit code 4\n    3\n", "failed: 12: exit code 4\n    12\n", "14 of 16 pieces done"],
+    );
     let good: String =
         (1..=16).filter(|number| ![3, 12].contains(number)).map(|number| format!("{number}\n")).collect();
     assert_eq!(user.run("result some --local").out, good);

@@ -108,3 +108,18 @@ fn a_released_run_is_not_reused_if_a_file_that_it_knew_has_changed() {
         assert_reports(&user.run(LINE), 0, &[&format!("{file} has changed"), "0 reused"]);
     }
 }
+
+#[test]
+fn a_released_run_is_reused_with_a_note_about_its_variables_until_one_changes() {
+    let user = open_run_with_scripts();
+    user.write("words.sh", "WORD=$STAGE\n");
+    let run = |stage| Ran::from(user.prepare(LINE, &[]).env("STAGE", stage).output().expect("started"));
+
+    for _ in 0..2 {
+        assert_reports(&run("dev"), 0, &["without the variables that their scripts name: STAGE;", "2 reused"]);
+    }
+
+    let ran = run("prod");
+    assert_reports(&ran, 0, &["because the variable STAGE has changed"]);
+    assert!(ran.out.starts_with("prod 1") && !ran.err.contains("earlier version"), "{}{}", ran.out, ran.err);
+}

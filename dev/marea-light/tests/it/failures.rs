@@ -82,3 +82,18 @@ fn the_last_lines_of_a_piece_have_no_color_codes() {
         User::new(PROGRAM).run_shell("run red --range 1..1", r"printf '\033[1;31merror\033[0m in {}\n' >&2; false");
     assert_reports(&ran, 1, &["exit code 1\n    error in 1\n"]);
 }
+
+#[test]
+fn a_failure_without_standard_error_shows_the_end_of_standard_output() {
+    let mut user = User::new(PROGRAM);
+    user.variables.push(("KEY", "a-long-secret".to_owned()));
+
+    let ran = user.run_shell("run lint --once --secret KEY", "seq 101 120; echo with $KEY; exit 1");
+    assert_reports(&ran, 1, &["exit code 1\n    117\n    118\n    119\n    120\n    with "]);
+    assert!(!ran.err.contains("a-long-secret"), "{}", ran.err);
+
+    for text in ["echo printed; echo cause >&2; exit 1", r"printf 'printed\000\001'; exit 1"] {
+        let ran = user.run_shell("run other --once", text);
+        assert!(ran.code == 1 && !ran.err.contains("printed"), "{}", ran.err);
+    }
+}

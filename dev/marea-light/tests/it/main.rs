@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod batches;
+mod caches;
 mod call_values;
 mod calls;
 mod cases;
@@ -20,6 +21,7 @@ mod machine;
 mod observed;
 mod obstacles;
 mod odd_names;
+mod ordinary_programs;
 mod origins;
 mod outputs;
 mod packages;
@@ -32,20 +34,23 @@ mod real_programs;
 mod results;
 mod reuse;
 mod secrets;
+mod servers;
 mod shell;
 mod signals;
 mod sources;
 mod steps;
 mod stop;
 mod tables;
+mod variables;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_marea-light");
 
-/// Returns the number of lines on standard error, apart from the warning about outputs that end within a line, and the
-/// note of systems that observe nothing.
+/// Returns the number of lines on standard error, apart from the warning about outputs that end within a line, the note
+/// about a second pass, and the note of systems that observe nothing.
 fn count_remarks(ran: &testkit_base::user::Ran) -> usize {
     let is_usual = |line: &str| !cfg!(target_os = "linux") && line.contains("Marea has not observed all files");
-    ran.err.lines().filter(|line| !line.contains("does not end with a line break") && !is_usual(line)).count()
+    let is_hint = |line: &str| line.contains("does not end with a line break") || line.contains("a second pass");
+    ran.err.lines().filter(|line| !is_hint(line) && !is_usual(line)).count()
 }
 
 /// Returns the output of a run of `wc`, without the spaces that it puts before its numbers on macOS.

@@ -147,3 +147,18 @@ fn names_that_must_collide_are_reported_before_the_work() {
     assert_reports(&ran, 0, &["`in/a/x.txt` and `in/b/x.txt` both name", "x.txt; if both write it"]);
     assert!(!user.run("run copy --each in -- cp {} {out}/{}").err.contains("warning"));
 }
+
+#[test]
+fn binary_outputs_get_no_warning_about_line_breaks() {
+    let user = User::new(PROGRAM);
+    let texts = [
+        (r"printf '\000'; printf %0999d {}", false),
+        (r"printf %0999d {} | tr 0 '\310'", false),
+        (r"[ {} = 1 ] && printf pixels || printf '\001\002'", false),
+        (r"printf 'caf\351 {}'", true),
+    ];
+    for (text, is_text) in texts {
+        let ran = user.run_shell("run r --range 1..2", text);
+        assert_eq!(ran.err.contains("line break"), is_text, "{text}: {}", ran.err);
+    }
+}

@@ -117,3 +117,33 @@ fn the_sample_with_bwa_and_samtools_repeats_only_the_sample_of_a_changed_or_drop
     assert_eq!(dropped.out, "ash 100\noak 198\n");
     assert_eq!(ok(run("sed -i.old /ash/d lanes.csv")), "oak 198\n");
 }
+
+#[test]
+fn a_step_is_reused_if_its_input_has_the_same_bytes() {
+    let user = User::new(PROGRAM);
+    let run_steps = |script: &str| {
+        user.write("first.sh", script);
+        ok(user.run("run first --grid n=1,2 --grid k=x -- sh first.sh {n} {out} {k}"));
+        [
+            user.run_shell("run second --from first", "cat; ls -l {}"),
+            user.run("run all --from first --group-by k -- cat"),
+        ]
+    };
+    run_steps("echo $1; echo a > $2/$1.txt");
+
+    for ran in run_steps("# edited\necho $1; echo a > $2/$1.txt; echo a remark >&2") {
+        assert!(ran.code == 0 && !ran.err.contains("running"), "{}", ran.err);
+    }
+    let later = user.run("run third --from second -- cat");
+    assert!(!later.err.contains("outdated"), "{}", later.err);
+
+    let changes = [
+        "echo $1; echo b > $2/$1.txt",
+        "echo $1; echo b > $2/$1.csv",
+        "echo $1; echo b > $2/$1.csv; chmod +x $2/$1.csv",
+        "echo $1; echo b; : > $2/$1.csv; chmod +x $2/$1.csv",
+    ];
+    for script in changes {
+        run_steps(script).iter().for_each(|ran| assert_reports(ran, 0, &["the input has changed", " 0 reused"]));
+    }
+}

@@ -25,6 +25,10 @@ pub struct FileUse {
     pub found: Option<FileStat>,
     /// The last process that has opened it for writing.
     pub writer: Option<i32>,
+    /// The first process that has read its size and times.
+    pub inspector: Option<i32>,
+    /// The first process that has opened it for reading.
+    pub reader: Option<i32>,
     /// True if a process has read the file before any has emptied, replaced or removed it.
     pub reads_earlier: bool,
     /// True if the first access has looked for it in vain.
@@ -45,6 +49,8 @@ impl FileUse {
             before: state,
             found: state,
             writer: None,
+            inspector: None,
+            reader: None,
             reads_earlier: state.is_some() && matches!(access, Access::Read | Access::Run),
             is_sought: state.is_none() && matches!(access, Access::Probe | Access::Stat | Access::Read),
             order: 0,
@@ -76,6 +82,8 @@ impl FileUse {
         self.is_relative |= later.is_relative;
         self.found = self.found.or(later.found);
         self.writer = later.writer.or(self.writer);
+        self.inspector = self.inspector.or(later.inspector);
+        self.reader = self.reader.or(later.reader);
     }
 }
 
@@ -170,9 +178,14 @@ impl TraceBuilder {
     fn add_event(&mut self, event: Event<'_>) {
         match event {
             Event::Access { access, path, is_relative, process, state } => {
-                let writer = access.opens_for_writing().then_some(process);
-                let order = self.trace.files.len() as u32;
-                self.add_use(FileUse { is_relative, writer, order, ..FileUse::new(to_path(path), access, state) });
+                self.add_use(FileUse {
+                    is_relative,
+                    writer: access.opens_for_writing().then_some(process),
+                    inspector: (access == Access::Stat).then_some(process),
+                    reader: (access == Access::Read).then_some(process),
+                    order: self.trace.files.len() as u32,
+                    ..FileUse::new(to_path(path), access, state)
+                });
             }
             Event::Closed { path, state } => self.set_closed(path, Some((self.trace.files.len() as u32, state))),
             Event::Reopened(path) => self.set_closed(path, None),

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs the servers of `make test-long` and `test-all`: Java, OpenSearch, rclone and MongoDB's tools from conda-forge,
 # Keycloak and Kafka by Maven, and Alertmanager from Debian's package, which is only unpacked, so that no service starts.
-# Also real programs for pieces: scikit-learn, matplotlib, Node.js, ImageMagick and SQLite. And by pip, the Python
-# library of Standard Webhooks, and moto, which stands in for AWS.
+# Also real programs for pieces: scikit-learn, matplotlib, Node.js, ImageMagick, SQLite, pytest and ruff. And by pip,
+# the Python library of Standard Webhooks, and moto, which stands in for AWS.
 # Everything is cached by version, next to the servers of install.sh. Arguments choose among keycloak, kafka, moto,
 # opensearch, backup-tools, programs, webhooks and alertmanager; the default is all.
 # Exits with 3 if something is missing that the script does not install, and lists it.
@@ -29,12 +29,12 @@ has() { command -v "$1" >/dev/null 2>&1; }
 install_conda() {
   local folder=$1
   shift
-  [[ ! -e $folder/whole ]] || return 0
+  [[ $(cat "$folder/whole" 2>/dev/null) != "$*" ]] || return 0
   has micromamba || { missing+=("micromamba, which installs $1 from conda-forge"); return 0; }
   say "installing $1"
   rm -rf "$folder"
   micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder" "$@" >&2
-  touch "$folder/whole"
+  echo "$*" >"$folder/whole"
 }
 
 # write_starter NAME HOME: writes the commands on standard input as a script into the cache's bin. They find Java in
@@ -174,7 +174,7 @@ install_alertmanager() {
 }
 
 install_programs() {
-  install_conda "$cache/programs" python=3.12 scikit-learn matplotlib-base nodejs=22 imagemagick sqlite
+  install_conda "$cache/programs" python=3.12 scikit-learn matplotlib-base nodejs=22 imagemagick sqlite pytest ruff
 }
 
 install_webhooks() {

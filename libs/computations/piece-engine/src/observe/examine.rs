@@ -269,9 +269,12 @@ impl ObservedFiles {
             Some(_) => is_file || !matches!(state, PathState::Read(_)) || writes.is_read_by_writers(path),
             None => writes.is_scratch(path) && !has_other_content && !state.is_write(),
         };
+        let is_refreshed =
+            has_other_content && state.fingerprint().is_some_and(|read| writes.is_refreshed_since(path, read));
         drop(writes);
+
         let is_own = about.is_some_and(|about| self.places.own.is_redirected(&about));
         let mut is_later_work = || self.is_later_work(viewer, observed, now.fingerprint(), findings);
-        (!is_excused && !is_own && !is_later_work()).then_some((kind, now))
+        (!is_excused && !is_refreshed && !is_own && !is_later_work()).then_some((kind, now))
     }
 }

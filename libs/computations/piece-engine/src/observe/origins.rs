@@ -293,6 +293,20 @@ impl Origins {
         self.list_by_key(self.hash_path(Key::Path, path))
     }
 
+    /// Returns true if a piece has created the file at a path. Only then may Marea advise deleting it.
+    fn is_created(&self, path: &RawText) -> bool {
+        let versions = self.list_versions(path);
+        versions
+            .iter()
+            .find(|version| version.file().kind.state().is_some())
+            .is_some_and(|latest| latest.file().is_created())
+    }
+
+    /// Returns the verb for getting rid of what pieces have written to a file.
+    fn advise_removal(&self, path: &RawText) -> &'static str {
+        if self.is_created(path) { "delete" } else { "restore" }
+    }
+
     /// Returns the version that a file is now. Its path may lead there through links.
     pub fn find_current(&self, path: &RawText, now: Fingerprint) -> Option<Version> {
         let is_same_file = |version: &Version| {

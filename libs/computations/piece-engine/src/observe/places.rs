@@ -3,6 +3,7 @@
 use std::{
     borrow::Cow,
     fs,
+    io::Read as _,
     path::{Path, PathBuf},
 };
 
@@ -52,6 +53,9 @@ const INCIDENTAL_NAMES: [&[u8]; 4] = [b"__pycache__", b".DS_Store", b".ipynb_che
 const TEMPORARY_FOLDERS: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 /// Variables that name caches.
 const CACHE_VARIABLES: [&str; 3] = ["XDG_CACHE_HOME", "MPLCONFIGDIR", "PYTHONPYCACHEPREFIX"];
+/// File by which programs mark their caches, and its beginning; see <https://bford.info/cachedir/>.
+pub(super) const CACHE_TAG: &str = "CACHEDIR.TAG";
+const CACHE_SIGNATURE: &[u8; 43] = b"Signature: 8a477f597d28d172789f06886806bc55";
 
 /// Kind of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -125,6 +129,18 @@ pub(super) fn locate_source(bytecode: &Path) -> Option<PathBuf> {
     let (module, _) = bytecode.file_name()?.to_str()?.strip_suffix(".pyc")?.split_once('.')?;
     let is_installed = memchr::memmem::find(folder.as_os_str().as_encoded_bytes(), b"/lib/python").is_some();
     (!is_installed).then(|| folder.with_file_name(format!("{module}.py")))
+}
+
+/// Returns true if a folder is marked as a cache. Some tools also mark virtual environments, to keep them out of backups.
+pub(super) fn has_cache_tag(folder: &Path) -> bool {
+    let mut beginning = [0; CACHE_SIGNATURE.len()];
+    let read = fs::File::open(folder.join(CACHE_TAG)).and_then(|mut file| file.read_exact(&mut beginning));
+    read.is_ok() && beginning == *CACHE_SIGNATURE && !folder.join("pyvenv.cfg").exists()
+}
+
+/// Returns true if a path of records is in a hidden folder.
+pub(super) fn is_in_hidden_folder(path: &RawText) -> bool {
+    path.0.split(|byte| *byte == b'/').rev().skip(1).any(|name| name.starts_with(b".") && name != b"..")
 }
 
 fn is_cache_name(name: &[u8]) -> bool {
@@ -214,11 +230,20 @@ impl Places {
         self.normalize(path).as_path().is_relative()
     }
 
+    /// Returns the folder with a `CACHEDIR.TAG` that an absolute folder is, or is in.
+    pub fn find_tagged_cache<'p>(&self, folder: &'p Path) -> Option<&'p Path> {
+        folder
+            .ancestors()
+            .take_while(|folder| !self.contains_working_folder(folder))
+            .find(|folder| has_cache_tag(folder))
+    }
+
     /// Returns true for a cache that is hardly made from the input of the piece that happened to write it: compiled code,
-    /// or one that many projects share.
+    /// a tagged one, or one that many projects share.
     pub fn is_tool_cache(&self, path: &RawText) -> bool {
         !self.is_in_working_folder(path)
             || path.as_path().parent().is_some_and(|folder| folder.ends_with("__pycache__"))
+            || self.find_tagged_cache(&self.locate(path.as_path())).is_some()
     }
 
     /// Returns a text without the working folder.
@@ -317,6 +342,12 @@ impl Places {
     /// Returns true for a folder such as `/tmp` itself.
     pub fn is_temporary_folder(&self, folder: &Path) -> bool {
         *folder != self.here && self.temporary.iter().any(|temporary| temporary == folder)
+    }
+
+    /// Returns true for a path of records that is below such a folder, and not in the working folder.
+    pub fn is_in_temporary_folder(&self, path: &RawText) -> bool {
+        let absolute = self.locate(path.as_path());
+        !self.is_in_working_folder(path) && self.temporary.iter().any(|folder| absolute.starts_with(folder))
     }
 
     /// Returns true if `--ignore` matches a path, which may start in the working folder.

@@ -25,7 +25,7 @@ use super::{
     origins::{Execution, WrittenFile},
     races::Period,
     states::read_stat,
-    uses::{ReadUses, TraceOwner, UseReader},
+    uses::{ReadUses, TraceCaches, TraceOwner, UseReader},
     value_paths::ValueTexts,
 };
 use crate::{clock::read_clock, execute::PieceTrace};
@@ -221,6 +221,8 @@ impl<'f> Recorder<'f> {
             killed: &self.killed,
             order: 0,
             is_surveyed: false,
+            caches: TraceCaches::new(&trace.files, &files.places),
+            cache_use: None,
             links: HashSet::new(),
             found: ReadUses::new(trace.blind_spot),
         }

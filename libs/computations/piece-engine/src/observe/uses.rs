@@ -1,6 +1,8 @@
 //! Classifies each path in the trace of a piece as an input, an output, a log or irrelevant.
 
+mod caches;
 mod carriers;
+mod checks;
 mod found;
 mod written;
 
@@ -18,14 +20,18 @@ use pieces::{
     observed::{Listing, ObservedPath, PathState},
 };
 
-pub(super) use self::found::ReadUses;
-use self::written::{has_written, is_lock};
+use self::{
+    caches::CacheUse,
+    checks::TimeChecks,
+    written::{has_written, is_lock},
+};
+pub(super) use self::{caches::TraceCaches, found::ReadUses};
 use super::{
     NamedVariable, ObservedFiles,
     links::{Links, hash_link},
     listings::ListedFolders,
     lookups::Lookups,
-    places::PathClass,
+    places::{PathClass, is_in_hidden_folder},
     races::SharedUse,
     states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
 };
@@ -75,6 +81,9 @@ pub(super) struct UseReader<'r, 'f> {
     pub order: u32,
     /// True if that use is one of very many looks at the attributes of listed files.
     pub is_surveyed: bool,
+    pub caches: TraceCaches,
+    /// How the piece uses the tagged cache that the use concerns.
+    pub cache_use: Option<CacheUse>,
     /// The links that were added.
     pub links: HashSet<PathBuf>,
     pub found: ReadUses,
@@ -91,6 +100,8 @@ struct Neighbors<'t> {
     sources: HashSet<&'t Path>,
     /// Names of the modules whose bytecode it has opened.
     compiled: HashSet<&'t OsStr>,
+    /// The files that existed and were removed or renamed, by their inodes.
+    moved: HashMap<u64, FileStat>,
     /// State now of each path that was opened for writing.
     written: HashMap<&'t Path, Option<FileStat>>,
 }
@@ -119,6 +130,11 @@ impl<'t> Neighbors<'t> {
             })
             .filter_map(Path::file_prefix)
             .collect(),
+            moved: uses
+                .iter()
+                .filter(|used| used.has_any(&[Access::Remove]))
+                .filter_map(|used| Some((used.before?.inode, used.before?)))
+                .collect(),
             written: select(|used| used.has_any(&WRITES)).map(|path| (path, read_stat(path))).collect(),
         }
     }
@@ -153,7 +169,12 @@ impl UseReader<'_, '_> {
         if uses.iter().any(|used| used.has_any(&[Access::Lock])) {
             self.found.shared.clear();
         }
-        ReadUses { own_paths: self.found.paths.len(), ..self.found }
+        let time_checks = if self.found.carriers.is_empty() {
+            TimeChecks::default()
+        } else {
+            TimeChecks::new(uses, &self.files.places)
+        };
+        ReadUses { own_paths: self.found.paths.len(), time_checks, ..self.found }
     }
 
     fn add(&mut self, path: RawText, state: PathState) {
@@ -200,10 +221,16 @@ impl UseReader<'_, '_> {
 
     fn read_use(&mut self, used: &FileUse, neighbors: &Neighbors<'_>) {
         let places = &self.files.places;
-        let class = match places.classify(&used.path) {
-            _ if self.named.contains(&used.path) && !places.is_in_state(&used.path) => PathClass::Plain,
-            class => class,
-        };
+        let is_named = self.named.contains(&used.path) && !places.is_in_state(&used.path);
+        let mut class = if is_named { PathClass::Plain } else { places.classify(&used.path) };
+        self.cache_use = None;
+        if !is_named && matches!(class, PathClass::Plain | PathClass::Cache) {
+            self.cache_use = self.caches.classify(used, places);
+        }
+        if self.cache_use.is_some() {
+            class = PathClass::Cache;
+        }
+
         let is_relative =
             used.is_relative || neighbors.relative_folders.iter().any(|folder| used.path.starts_with(folder));
         let name = || if is_relative { places.shorten_relative(&used.path) } else { places.shorten(&used.path) };
@@ -334,7 +361,9 @@ impl UseReader<'_, '_> {
         let state = match now.filter(|now| now.has_same_content(stat)) {
             // The piece has written it under another name, through a link.
             None if now.is_some() && neighbors.written.values().any(|written| *written == now) => return,
-            None if class == PathClass::Cache && now.is_none() => return,
+            None if (class == PathClass::Cache && now.is_none()) || self.cache_use == Some(CacheUse::Maintained) => {
+                return;
+            }
             None => PathState::Disturbed,
             Some(now) if class == PathClass::Cache => {
                 PathState::Cached(self.files.states.read(&used.path, now, None, MAX_COMPARED_BYTES))
@@ -349,6 +378,12 @@ impl UseReader<'_, '_> {
                 let shared =
                     SharedUse { overwrites: false, reads: is_read && class == PathClass::Plain, updates: false };
                 self.found.shared.push((name.clone(), shared));
+
+                // Another piece may have refreshed it. Then the stamp shows which version this one has read.
+                let is_replaced = now.is_some_and(|now| now.inode != stat.inode);
+                if is_replaced && class == PathClass::Plain && is_in_hidden_folder(&name) {
+                    return self.add(name, PathState::Read(describe_stamp(stat)));
+                }
             }
         }
         self.add(name, state);

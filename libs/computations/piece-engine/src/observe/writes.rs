@@ -7,14 +7,19 @@ use std::{
 };
 
 use pieces::{
-    Fingerprint, PieceId, RawText, Start,
+    Fingerprint, PieceId, RawText, Start, WRITE_BITS,
     observed::{ObservedPath, PathState},
 };
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::states::read_stat;
+use crate::follow::fingerprint::stamp_file;
+
 /// Maximum number of changed files among which one is chosen for the note.
 const MAX_NOTED_PATHS: usize = 100;
+/// Maximum number of earlier versions that are remembered of a refreshed file. The readers of further ones run again.
+const MAX_REFRESHES: usize = 10_000;
 
 /// What a run remembers about the files that its pieces write. Numbers are hashes of paths.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +29,10 @@ pub(crate) struct WriteMemory {
     logs: BTreeMap<RawText, Option<Fingerprint>>,
     /// Those of them that the pieces have read first.
     read_logs: BTreeSet<RawText>,
+    /// Those of them that somebody else has changed since reused pieces ran.
+    edited_logs: BTreeSet<RawText>,
+    /// The inputs that the programs of the pieces refresh.
+    refreshed: BTreeMap<RawText, RefreshedFile>,
     /// Files that pieces have written into caches, and temporary files that other pieces have seen.
     scratch: BTreeSet<u64>,
     /// True if any piece has listed a folder.
@@ -33,6 +42,15 @@ pub(crate) struct WriteMemory {
     /// When the starts ran that were killed since the last complete one, in microseconds since 1970. The origins of the
     /// files of their last pieces are lost.
     killed: Vec<Range<u64>>,
+}
+
+/// The versions of a file between which only pieces have changed it, by their write stamps.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+struct RefreshedFile {
+    earlier: BTreeSet<u64>,
+    /// The one that the pieces have left; `None` during a start.
+    last: Option<u64>,
 }
 
 /// What the pieces of this start, reused ones included, do with a path.
@@ -69,6 +87,10 @@ fn identify(path: &RawText) -> u64 {
     xxh3_64(&path.0)
 }
 
+fn read_write_stamp(path: &RawText) -> Option<u64> {
+    read_stat(path.as_path()).map(|stat| stamp_file(stat) & WRITE_BITS)
+}
+
 impl Writes {
     pub fn new(memory: WriteMemory) -> Self {
         Self { memory, users: HashMap::new(), changed: BTreeSet::new(), doubtful_log: None }
@@ -83,14 +105,33 @@ impl Writes {
         self.memory.logs.get(path).copied()
     }
 
-    /// Returns a log that its writers also read, and that somebody else has changed since.
-    pub fn find_edited_log(&self, read: impl Fn(&Path) -> Option<Fingerprint>) -> Option<RawText> {
-        let is_edited = |path: &&RawText| {
-            let states =
-                self.find_log(path).flatten().filter(|left| *left != Fingerprint::default()).zip(read(path.as_path()));
-            states.is_some_and(|(left, now)| left.identify() != now.identify())
-        };
-        self.memory.read_logs.iter().find(is_edited).cloned()
+    /// Finds the logs and refreshed files that somebody else has changed since the last start. Returns such a log if its
+    /// writers also read it.
+    pub fn find_edited_log(&mut self, read: impl Fn(&Path) -> Option<Fingerprint>) -> Option<RawText> {
+        let memory = &mut self.memory;
+        memory.refreshed.retain(|path, file| file.last.is_some() && file.last == read_write_stamp(path));
+
+        for path in &memory.read_logs {
+            let left = memory.logs.get(path).copied().flatten().filter(|left| *left != Fingerprint::default());
+            if left.is_some_and(|left| read(path.as_path()).is_some_and(|now| left.identify() != now.identify())) {
+                memory.edited_logs.insert(path.clone());
+            }
+        }
+        memory.edited_logs.first().cloned()
+    }
+
+    /// Notes that a piece has refreshed a file that had this stamp.
+    pub fn note_refresh(&mut self, path: &RawText, stamp: u64) {
+        let file = self.memory.refreshed.entry(path.clone()).or_default();
+        file.last = None;
+        if file.earlier.len() < MAX_REFRESHES {
+            file.earlier.insert(stamp & WRITE_BITS);
+        }
+    }
+
+    /// Returns true if only the programs of the pieces have changed a file since it was in this state.
+    pub fn is_refreshed_since(&self, path: &RawText, state: Fingerprint) -> bool {
+        self.memory.refreshed.get(path).is_some_and(|file| file.earlier.contains(&(state.stamp & WRITE_BITS)))
     }
 
     pub fn is_read_by_writers(&self, log: &RawText) -> bool {
@@ -226,8 +267,17 @@ impl Writes {
             }
             users.has_many_writers || users.is_used_by_reused || !is_complete
         });
+        for (path, file) in &mut memory.refreshed {
+            file.last = file.last.or_else(|| read_write_stamp(path));
+        }
+
         memory.killed.retain(|_| !is_complete);
         memory.read_logs.retain(|path| memory.logs.contains_key(path));
+        memory.edited_logs.retain(|path| {
+            let is_reused = users.get(&identify(path)).is_some_and(|users| users.is_used_by_reused);
+            memory.read_logs.contains(path) && (is_reused || !is_complete)
+        });
+
         for (path, users) in users.iter() {
             if users.is_temporary && (users.has_reader || users.is_used_by_reused) {
                 memory.scratch.insert(*path);
@@ -244,7 +294,9 @@ impl Writes {
         let is_outdated = |path: &&RawText| {
             self.users.get(&identify(path)).is_some_and(|users| users.is_written && users.has_reused_reader)
         };
-        let counts = |path: &&RawText| self.find_log(path).is_none() && !is_temporary(path);
+        let counts = |path: &&RawText| {
+            self.find_log(path).is_none() && !is_temporary(path) && !self.memory.refreshed.contains_key(*path)
+        };
         let changed = self.changed.iter().filter(counts).chain(self.memory.logs.keys().filter(is_outdated));
         let changed = changed.into_iter().find(|path| !is_ignored(path)).map(|path| {
             format!(

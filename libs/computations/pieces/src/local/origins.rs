@@ -67,6 +67,16 @@ pub struct FileVersion {
     /// Empty if only one has.
     #[serde(default, skip_serializing_if = "is_default")]
     pub editors: Vec<String>,
+    /// False if the file existed before any piece wrote it. Earlier versions of Marea have not stored that.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_created: Option<bool>,
+}
+
+impl FileVersion {
+    /// Returns true if a piece has created the file, so that it holds nothing of the user's own.
+    pub fn is_created(&self) -> bool {
+        self.is_created.unwrap_or(self.edited.is_empty())
+    }
 }
 
 /// One execution of a piece that has written or removed files.

@@ -15,6 +15,7 @@ use crate::observe::{
     ObservedFiles, hash_quickly,
     listings::{list_names, locate_entry},
     modules::list_modules,
+    places::has_cache_tag,
 };
 
 /// Result of comparing a listed folder with its recorded state.
@@ -82,7 +83,10 @@ impl ObservedFiles {
                     self.places.own.is_redirected_path(path.as_path()) || self.places.own.holds_results(path.as_path());
                 let mut writes = self.writes.lock();
                 is_own.then(|| writes.note_entry(path));
-                !is_own && !writes.is_written_since(path, since) && !self.is_ignored(path.as_path())
+                !is_own
+                    && !writes.is_written_since(path, since)
+                    && !self.is_ignored(path.as_path())
+                    && !has_cache_tag(path.as_path())
             };
             let paths = names.iter().filter(is_match).map(|name| locate_entry(folder, name)).filter(counts);
             let paths =

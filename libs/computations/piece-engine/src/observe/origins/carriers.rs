@@ -14,7 +14,7 @@ use pieces::{
 };
 
 use super::{
-    OWN_RUN, OutdatedFile, Version,
+    OWN_RUN, OutdatedFile, Version, WrittenFile,
     staleness::{Remedy, Staleness, describe_unknown_origin},
     verdicts::Verdict,
 };
@@ -35,6 +35,10 @@ pub(in crate::observe) struct Carrier {
     /// True if the piece has read its content.
     pub is_read: bool,
     pub is_cache: bool,
+    /// True if it is in a tagged cache into which the piece has written.
+    pub is_maintained: bool,
+    /// True if the piece has opened it for writing.
+    pub is_writable: bool,
     /// True if it was written during a start that was killed.
     pub is_of_killed_start: bool,
     /// True if it was written during this start.
@@ -109,6 +113,7 @@ impl CarrierReader<'_> {
         });
         let is_scratch = carrier.is_cache || !self.files.places.is_in_working_folder(&carrier.path);
         match version {
+            _ if carrier.is_maintained && self.is_shared_index(carrier, version.as_ref()) => {}
             None if carrier.is_new && is_scratch && carrier.is_read => {
                 self.uses.add(
                     carrier.order,
@@ -121,6 +126,16 @@ impl CarrierReader<'_> {
             Some(version) if carrier.is_read => self.refer(carrier, &version),
             None if carrier.is_of_killed_start && carrier.is_read => self.distrust(carrier),
             _ => {}
+        }
+    }
+
+    /// Returns true for a file in a cache in which a program keeps track of all its runs, such as a list of failed tests.
+    /// It is no result of the piece that wrote it last.
+    fn is_shared_index(&self, carrier: &Carrier, version: Option<&Version>) -> bool {
+        match version {
+            Some(version) if self.is_own(version) => false,
+            Some(version) => carrier.is_writable || version.origin.has_failed || !version.file().edited.is_empty(),
+            None => carrier.is_writable,
         }
     }
 
@@ -201,6 +216,10 @@ impl CarrierReader<'_> {
             return;
         }
         let changes = self.inherit_paths(carrier, version);
+        if !is_scratch && self.is_checked(carrier, &changes) {
+            return self.confirm(carrier);
+        }
+
         let is_repeated = !is_scratch && !version.origin.has_failed && !files.is_of_this_start(version);
         if is_repeated && carrier.unchanged.is_none() && !version.file().edited.is_empty() {
             self.uses.wanted.push(path.clone());
@@ -208,6 +227,32 @@ impl CarrierReader<'_> {
         if !self.handle_changes(carrier, &changes, is_scratch, is_repeated) && is_repeated {
             files.note_own_output(path);
         }
+    }
+
+    /// Returns true if a process that builds files again has compared the time of one with those of all its changed sources.
+    fn is_checked(&self, carrier: &Carrier, changes: &[Staleness]) -> bool {
+        let find_checker = |path| self.uses.time_checks.find_checker(&self.files.places.normalize(path));
+        let checker = find_checker(&carrier.path);
+        checker.is_some()
+            && carrier.unchanged.is_some()
+            && changes
+                .iter()
+                .all(|change| change.cause.kind != CauseKind::Tainted && find_checker(&change.source) == checker)
+    }
+
+    /// Takes an earlier output of the piece for one of this execution, so that it gets a new origin.
+    fn confirm(&mut self, carrier: &Carrier) {
+        let Some(state) = self.files.states.read_path(carrier.path.as_path()) else { return };
+        self.uses.replace(carrier, PathState::Output(state));
+        self.uses.written.push(WrittenFile {
+            path: carrier.path.clone(),
+            kind: VersionKind::Output(state),
+            closed: u32::MAX,
+            earlier: None,
+            is_sought: false,
+            replaced: Some(carrier.stamp),
+            is_moved: false,
+        });
     }
 
     /// Marks a file whose origin has changed. Returns true if it has got a warning.
@@ -230,6 +275,7 @@ impl CarrierReader<'_> {
         let may_be_checked = unseen.is_none();
         let mut remedy = Remedy::Delete(path.clone());
         match carrier.unchanged {
+            _ if may_be_checked && carrier.is_maintained => return false,
             Some(now) if is_scratch && may_be_checked && !self.files.places.is_in_working_folder(path) => {
                 self.uses.replace(carrier, PathState::Unconfirmed(now));
                 return false;

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use pieces::{
-    Fingerprint, RawText, Start, WRITE_BITS,
+    Fingerprint, PieceId, RawText, Start, WRITE_BITS,
     local::{FileVersion, VersionKind},
     observed::{ObservedPath, PathState},
 };
@@ -33,6 +33,10 @@ impl ObservedFiles {
             None if path.as_path().symlink_metadata().is_err() => origins.find_removal(path),
             None => None,
         };
+        if now.is_none() && later.as_ref().is_some_and(|removal| self.is_cleanup(path, state, removal, viewer)) {
+            return true;
+        }
+
         let stamp = state.fingerprint().map(|state| state.stamp & WRITE_BITS);
         let continues = |later: &Version| match stamp {
             Some(stamp) if now.is_some() || origins.is_of(later, path) => later.file().edited.contains(&stamp),
@@ -54,6 +58,22 @@ impl ObservedFiles {
             _ if now.is_some() => self.find_skipped_maker(&later).is_some_and(|maker| Some(maker) == stamp),
             _ => self.accepts_removal(path, &later, findings),
         }
+    }
+
+    /// Returns true if another piece of the same run has removed a temporary file: any file in a temporary folder, or an
+    /// output that it has not read. That file would be gone in a fresh folder, too.
+    fn is_cleanup(&self, path: &RawText, state: &PathState, removal: &Version, viewer: Viewer) -> bool {
+        let origins = self.origins();
+        let is_made = || {
+            origins.list_versions(path).iter().any(|made| made.run == viewer.run && made.file().kind.state().is_some())
+        };
+        let is_unread = removal.file().kind == VersionKind::Removed;
+        removal.run == viewer.run
+            && removal.origin.piece != PieceId::JOIN.to_number()
+            && !removal.origin.has_failed
+            && (state.is_write() || is_made())
+            && (is_unread || self.places.is_in_temporary_folder(path))
+            && origins.is_listed(removal)
     }
 
     /// Returns true if a removed input is ignored: a piece that is still listed has made it, or it was packed.

@@ -14,7 +14,8 @@ use crate::observe::{ObservedFiles, places::is_named_log, uses::ReadUses};
 impl ObservedFiles {
     pub(super) fn note_own_output(&self, path: &RawText) {
         self.add_file_note("own output", path, || {
-            format!("warning: a piece that ran again has found its own earlier output {path}; if it must not build on that, delete or restore the file, and start again")
+            let verb = self.origins().advise_removal(path);
+            format!("warning: a piece that ran again has found its own earlier output {path}; if it must not build on that, {verb} the file, and start again")
         });
     }
 
@@ -27,7 +28,8 @@ impl ObservedFiles {
             earlier.paths.iter().filter(|path| path.1.is_write()).map(|path| &path.0).collect();
         for path in uses.appended.iter().filter(|path| had_written.contains(path) && !is_named_log(path)) {
             self.add_file_note("appended", path, || {
-                format!("warning: a piece that ran again has appended to {path}, which still has its earlier lines; delete the file and use --again, or print the lines instead")
+                let verb = origins.advise_removal(path);
+                format!("warning: a piece that ran again has appended to {path}, which still has its earlier lines; {verb} the file and use --again, or print the lines instead")
             });
         }
         let is_earlier_log = |carrier: &&Carrier| {

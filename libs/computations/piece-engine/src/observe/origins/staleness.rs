@@ -106,8 +106,9 @@ impl ObservedFiles {
         };
         if version.run != viewer.run && self.find_skipped_maker(&version).is_some() {
             let run = &origins.run(version.run).name;
+            let verb = origins.advise_removal(path);
             let note = format!(
-                "{path} still has the edit of the run `{run}`; if that is no step any more, delete the file, and start all steps again"
+                "{path} still has the edit of the run `{run}`; if that is no step any more, {verb} the file, and start all steps again"
             );
             findings.push(Finding::Remark("skipped edit", note));
         }
@@ -184,9 +185,12 @@ impl ObservedFiles {
                     format!("start the run `{}` again, and then the later steps", self.origins().run(*run).name)
                 }
                 Remedy::Delete(file) if file == path => {
-                    "delete it, and start again, or use --ignore if its program checks it".to_owned()
+                    let verb = if self.origins().is_created(file) { "delete" } else { "update" };
+                    format!("{verb} it, and start again, or use --ignore if its program checks it")
                 }
-                Remedy::Delete(file) => format!("delete {file}, and start all steps again"),
+                Remedy::Delete(file) => {
+                    format!("{} {file}, and start all steps again", self.origins().advise_removal(file))
+                }
             };
             format!("warning: pieces have read {path}, which is outdated, because {reason}; {advice}")
         });
@@ -208,6 +212,6 @@ impl ObservedFiles {
 /// Returns the warning about a file that was written during a start that was killed.
 pub(in crate::observe) fn describe_unknown_origin(path: &RawText) -> String {
     format!(
-        "warning: pieces have read {path}, which was written while a start was killed; if a piece has left it, it may be incomplete or outdated, so delete it, and start again"
+        "warning: pieces have read {path}, which was written while a start was killed; if a piece has left it, it may be incomplete or outdated, so check it, and have it made again if necessary"
     )
 }

@@ -33,6 +33,10 @@ pub(in crate::observe) struct WrittenFile {
     pub earlier: Option<u64>,
     /// True if the piece has first looked for it in vain.
     pub is_sought: bool,
+    /// The stamp of the file that was there before.
+    pub replaced: Option<u64>,
+    /// True if the piece has only renamed a file that existed.
+    pub is_moved: bool,
 }
 
 impl ObservedFiles {
@@ -213,6 +217,13 @@ impl ObservedFiles {
             |latest: &&Version| is_shared(file.kind) && is_shared(latest.file().kind) && self.is_of_this_start(latest);
         let own_log = versions.first().filter(is_own_log);
         let mut version = describe_file(&file.path, file.kind);
+        // A log has no version for most of its stamps.
+        let is_created = |stamp| {
+            let known = versions.iter().find(|version| version.has_stamp(stamp) || is_shared(version.file().kind));
+            known.is_some_and(|known| known.file().is_created())
+        };
+        version.is_created = Some(!file.is_moved && file.replaced.is_none_or(is_created));
+
         let earlier =
             file.earlier.and_then(|stamp| versions.iter().find(|version| version.has_stamp(stamp)).or(own_log));
         version.edited = earlier.map(|earlier| earlier.file().edited.clone()).unwrap_or_default();
@@ -236,5 +247,5 @@ impl ObservedFiles {
 }
 
 fn describe_file(path: &RawText, kind: VersionKind) -> FileVersion {
-    FileVersion { path: path.clone(), kind, parts: 0, edited: vec![], editors: vec![] }
+    FileVersion { path: path.clone(), kind, parts: 0, edited: vec![], editors: vec![], is_created: None }
 }

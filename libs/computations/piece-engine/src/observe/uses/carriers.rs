@@ -6,7 +6,7 @@ use pieces::{
     observed::{ObservedPath, PathState},
 };
 
-use super::{Neighbors, UseReader, describe_stamp};
+use super::{CacheUse, Neighbors, UseReader, describe_stamp};
 use crate::{
     follow::fingerprint::{find_clock_tick, read_change_time, stamp_file},
     observe::{
@@ -41,6 +41,8 @@ impl UseReader<'_, '_> {
                 unchanged,
                 is_read: used.has_any(&[Access::Read, Access::Run]),
                 is_cache: class == PathClass::Cache,
+                is_maintained: self.cache_use == Some(CacheUse::Maintained),
+                is_writable: used.writer.is_some(),
                 is_of_killed_start,
                 is_new,
             });

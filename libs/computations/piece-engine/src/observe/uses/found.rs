@@ -8,6 +8,7 @@ use pieces::{
     observed::{ObservedPath, PathState, SetId},
 };
 
+use super::checks::TimeChecks;
 use crate::observe::{
     origins::{Carrier, WrittenFile},
     races::SharedUse,
@@ -37,6 +38,7 @@ pub(in crate::observe) struct ReadUses {
     pub shared: Vec<(RawText, SharedUse)>,
     /// Inputs that were opened for writing, too, with their states.
     pub writable: Vec<(RawText, FileStat)>,
+    pub time_checks: TimeChecks,
     pub blind_spot: Option<String>,
 }
 

@@ -11,7 +11,7 @@ use crate::{
     observe::{
         ObservedFiles,
         origins::{OWN_RUN, WrittenFile},
-        places::{PathClass, Scratch, is_sqlite_log},
+        places::{PathClass, Scratch, is_in_hidden_folder, is_sqlite_log},
         races::SharedUse,
     },
 };
@@ -34,6 +34,16 @@ impl UseReader<'_, '_> {
                 self.named.contains(path) && !places.is_temporary_folder(path) && !places.contains_working_folder(path)
             })
         };
+        if let (Some(before), Some(after)) = (used.before, after)
+            && class == PathClass::Plain
+            && is_refreshed(used, &name, neighbors)
+            && !self.named.contains(&used.path)
+        {
+            writes.lock().note_refresh(&name, stamp_file(before));
+            let state = self.files.states.read(&used.path, after, None, MAX_COMPARED_BYTES);
+            return self.add(name, PathState::Read(state));
+        }
+
         let scratch = match class {
             PathClass::Cache => Some(Scratch::Setting),
             _ => places
@@ -46,13 +56,16 @@ impl UseReader<'_, '_> {
         let is_file = after.or(used.found).is_none_or(|stat| stat.kind == FileKind::File);
         if is_file && !is_lock {
             used.reads_earlier.then(|| self.add_carrier(used, &name, class, None));
-            if scratch != Some(Scratch::Setting) || places.is_in_working_folder(&name) {
+            if self.cache_use.is_none() && (scratch != Some(Scratch::Setting) || places.is_in_working_folder(&name)) {
                 self.add_shared_use(used, &name, after);
             }
         }
         match (after, scratch) {
             (Some(stat), None) if !is_lock => return self.read_output(used, name, stat, neighbors),
             (Some(stat), Some(scratch)) if !is_lock => self.read_scratch(used, &name, stat, scratch),
+            (None, Some(Scratch::Temporary | Scratch::Stored)) if used.before.is_some() && !is_lock => {
+                self.add_version(used, &name, VersionKind::Removed, None);
+            }
             (None, None) if used.before.is_some() && !is_lock && self.read_removal(used, &name) => return,
             _ => {}
         }
@@ -87,6 +100,8 @@ impl UseReader<'_, '_> {
                 closed: closed.map_or(u32::MAX, |(order, _)| order),
                 earlier: used.before.filter(|_| continues).map(stamp_file),
                 is_sought: used.is_sought,
+                replaced: used.before.map(stamp_file),
+                is_moved: false,
             });
         }
     }
@@ -167,6 +182,10 @@ impl UseReader<'_, '_> {
             }
         }
         self.add_version(used, &name, version, Some(stat));
+
+        if let Some(file) = self.found.written.last_mut().filter(|file| file.path == name) {
+            file.is_moved = neighbors.moved.get(&stat.inode).is_some_and(|moved| moved.has_same_content(stat));
+        }
     }
 
     /// Returns true if a file had nothing that the pieces of this run have appended.
@@ -190,6 +209,15 @@ impl UseReader<'_, '_> {
         let real = fs::canonicalize(&used.path).ok();
         open.flatten().any(|file| fs::read_link(file.path()).ok() == real)
     }
+}
+
+/// Returns true if a program has updated a file in its hidden folder by renaming the file's lock to it. Programs do
+/// that with their indexes even when they only read.
+fn is_refreshed(used: &FileUse, name: &RawText, neighbors: &Neighbors<'_>) -> bool {
+    used.reads_earlier
+        && used.has_any(&[Access::Replace])
+        && is_in_hidden_folder(name)
+        && neighbors.written.get(&*used.path.with_added_extension("lock")).is_some_and(Option::is_none)
 }
 
 /// Returns true if a path that was opened for writing has changed. SQLite opens a database so even to read it.

@@ -1,0 +1,113 @@
+//! Recognizes the folders that a program keeps for itself, whatever their names: those with a `CACHEDIR.TAG`, and
+//! private ones in a temporary folder.
+
+use std::{
+    collections::{HashMap, HashSet},
+    ffi::OsString,
+    fs,
+    os::unix::fs::PermissionsExt as _,
+    path::{Path, PathBuf},
+    sync::LazyLock,
+};
+
+use observer::{Access, FileKind, FileUse};
+
+use super::WRITES;
+use crate::observe::places::{CACHE_TAG, Places, has_cache_tag};
+
+/// Folders that contain most paths of a piece, and no caches.
+const SYSTEM_FOLDERS: [&[u8]; 5] = [b"/usr/", b"/etc/", b"/lib/", b"/lib64/", b"/bin/"];
+/// Permissions of a folder that `mkdtemp` creates.
+const PRIVATE_MODE: u32 = 0o700;
+
+/// True if the user's mask makes every new folder private, so that the permissions say nothing.
+static ARE_ALL_PRIVATE: LazyLock<bool> = LazyLock::new(|| {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    status.lines().any(|line| line.starts_with("Umask:") && line.ends_with("77"))
+});
+
+/// How a piece uses the cache that a path is in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::observe) enum CacheUse {
+    /// It only reads there. The folder may hold data that the user has excluded from backups.
+    Read,
+    /// It also writes there, as a program does that keeps its cache up to date.
+    Maintained,
+}
+
+/// The caches of one trace. A piece may create a tag at any time, so nothing is remembered for later traces.
+#[derive(Default)]
+pub(in crate::observe) struct TraceCaches {
+    /// The cache that each folder is in.
+    tops: HashMap<OsString, Option<PathBuf>>,
+    maintained: HashSet<PathBuf>,
+}
+
+fn is_private(folder: &Path) -> bool {
+    fs::metadata(folder).is_ok_and(|about| about.permissions().mode() & 0o777 == PRIVATE_MODE) && !*ARE_ALL_PRIVATE
+}
+
+impl TraceCaches {
+    pub fn new(uses: &[FileUse], places: &Places) -> Self {
+        let mut caches = Self::default();
+
+        // A program keeps the private folders of its last few runs in one of its own, and removes the older ones.
+        for used in uses.iter().filter(|used| used.before.is_none() && used.has_any(&[Access::MakeFolder])) {
+            if let Some(top) = used.path.parent()
+                && top.parent().is_some_and(|folder| places.is_temporary_folder(folder))
+                && !places.contains_working_folder(top)
+                && is_private(top)
+                && (is_private(&used.path) || !used.path.exists())
+            {
+                caches.tops.insert(top.into(), Some(top.to_owned()));
+                caches.maintained.insert(top.to_owned());
+            }
+        }
+
+        for used in uses.iter().filter(|used| used.writer.is_some() || used.has_any(&[Access::Lock])) {
+            if !used.path.ends_with(CACHE_TAG) {
+                let top = used.path.parent().and_then(|folder| caches.find_top(folder, places));
+                caches.maintained.extend(top);
+            }
+        }
+        caches
+    }
+
+    fn find_top(&mut self, folder: &Path, places: &Places) -> Option<PathBuf> {
+        if let Some(known) = self.tops.get(folder.as_os_str()) {
+            return known.clone();
+        }
+
+        let top = if places.contains_working_folder(folder) {
+            None
+        } else {
+            let outer = folder.parent().and_then(|parent| self.find_top(parent, places));
+            outer.or_else(|| has_cache_tag(folder).then(|| folder.to_owned()))
+        };
+        self.tops.insert(folder.into(), top.clone());
+        top
+    }
+
+    /// Returns `None` unless a use concerns a cache and counts as such.
+    pub fn classify(&mut self, used: &FileUse, places: &Places) -> Option<CacheUse> {
+        let bytes = used.path.as_os_str().as_encoded_bytes();
+        if SYSTEM_FOLDERS.iter().any(|folder| bytes.starts_with(folder)) && places.is_foreign(&used.path) {
+            return None;
+        }
+
+        let is_file = used.found.is_some_and(|stat| stat.kind == FileKind::File);
+        let is_folder = used.found.is_some_and(|stat| stat.kind == FileKind::Folder);
+        let folder = if is_folder || used.has_any(&[Access::MakeFolder]) { &used.path } else { used.path.parent()? };
+        let top = self.find_top(folder, places)?;
+
+        let is_written = used.has_any(&WRITES);
+        if used.has_any(&[Access::Run, Access::ProbeRun]) && !is_written {
+            // A built program counts like any other.
+            None
+        } else if self.maintained.contains(&top) {
+            Some(CacheUse::Maintained)
+        } else {
+            (is_file || is_written).then_some(CacheUse::Read)
+        }
+    }
+}

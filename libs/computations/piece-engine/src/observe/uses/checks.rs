@@ -1,0 +1,43 @@
+//! Finds the processes that compare the times of files to decide what to build again, as `make` does.
+
+use std::collections::{HashMap, HashSet};
+
+use observer::{FileKind, FileUse};
+
+use crate::observe::{hash_quickly, places::Places};
+
+/// The files whose times such processes have compared.
+#[derive(Default)]
+pub(in crate::observe) struct TimeChecks {
+    /// By a hash of the path, as records have it.
+    checkers: HashMap<u64, i32>,
+}
+
+impl TimeChecks {
+    /// A process counts if it has inspected an existing file, and another process has then written that file.
+    pub(super) fn new(uses: &[FileUse], places: &Places) -> Self {
+        let is_rebuilt = |used: &&FileUse| {
+            used.before.is_some_and(|stat| stat.kind == FileKind::File)
+                && used.writer.is_some()
+                && used.writer != used.inspector
+        };
+        let builders: HashSet<i32> = uses.iter().filter(is_rebuilt).filter_map(|used| used.inspector).collect();
+        if builders.is_empty() {
+            return Self::default();
+        }
+
+        // A file that the process reads itself is a script or a setting, whose time it hardly compares.
+        let mut checkers = HashMap::new();
+        for used in uses.iter().filter(|used| used.inspector != used.reader) {
+            if let Some(process) = used.inspector.filter(|process| builders.contains(process)) {
+                checkers.insert(hash_quickly(&places.shorten(&used.path)), process);
+            }
+        }
+        Self { checkers }
+    }
+
+    /// Returns the process that has compared the time of a file, with a normalized path.
+    pub fn find_checker(&self, path: &pieces::RawText) -> Option<i32> {
+        self.checkers.get(&hash_quickly(path)).copied()
+    }
+}

@@ -229,7 +229,13 @@ pub fn print_progress(
 /// not end this one, because it may still be rejected.
 pub fn find_end(status: &TaskStatus, revision: Revision) -> Option<&RevisionStatus> {
     let own = status.find_revision(revision)?;
-    has_ended(own.state).then_some(own)
+    (has_ended(own.state) && !lacks_cause(own)).then_some(own)
+}
+
+/// Returns true if the revert of a revision has arrived before the failure that says why.
+fn lacks_cause(revision: &RevisionStatus) -> bool {
+    let has_event = |event: &str| revision.transitions.iter().any(|transition| transition.event == event);
+    revision.state == State::Failed && has_event("task.reverted") && !has_event("task.failed")
 }
 
 fn print_end(status: &TaskStatus, end: &RevisionStatus, expected_warning: &str, ui: &mut Ui) -> CommandResult {

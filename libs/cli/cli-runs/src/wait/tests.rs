@@ -3,29 +3,46 @@ use task_model::{fact::CommandKind, status::Transition};
 
 use super::*;
 
-#[test]
-fn the_time_of_a_resumed_deletion_counts_from_its_command() {
-    let transition = |second, state| {
-        let time = Timestamp::from_second(second).expect("in range");
-        Transition { event: String::new(), state, time, stamps: Default::default() }
-    };
-    let blocked = RevisionStatus {
+fn create_transition(event: &str, second: i64, state: State) -> Transition {
+    let time = Timestamp::from_second(second).expect("in range");
+    Transition { event: event.to_owned(), state, time, stamps: Default::default() }
+}
+
+fn create_revision(command: CommandKind, transitions: Vec<Transition>) -> RevisionStatus {
+    RevisionStatus {
         provenance: Default::default(),
         actor: None,
         revision: 2,
-        command: CommandKind::Delete,
+        command,
         to: None,
         rotate_credentials: false,
         restart: false,
         rerun: false,
         take_over: false,
-        state: State::RollbackBlocked,
+        state: transitions.last().expect("one at least").state,
         superseded_by: None,
-        transitions: vec![transition(0, State::RollingBack), transition(120, State::RollbackBlocked)],
+        transitions,
         problems: vec![],
         added: vec![],
         files: 0,
+    }
+}
+
+#[test]
+fn a_reverted_revision_is_awaited_until_the_cause_of_its_failure_has_arrived() {
+    let lacks = |events: &[&str]| {
+        let transitions = events.iter().map(|event| create_transition(event, 0, State::Failed)).collect();
+        lacks_cause(&create_revision(CommandKind::Apply, transitions))
     };
+    assert!(lacks(&["task.reverted"]));
+    assert!(!lacks(&["task.failed", "task.reverted"]) && !lacks(&["task.failed"]));
+}
+
+#[test]
+fn the_time_of_a_resumed_deletion_counts_from_its_command() {
+    let transitions =
+        vec![create_transition("", 0, State::RollingBack), create_transition("", 120, State::RollbackBlocked)];
+    let blocked = create_revision(CommandKind::Delete, transitions);
     let resumed_at = Instant::now();
     let resumed = ResumedDeletion::new(blocked.clone(), resumed_at);
     let is_outdated = |end: &RevisionStatus, after| resumed.is_outdated(end, resumed_at + Duration::from_secs(after));

@@ -156,7 +156,7 @@ def find_named_variables(calling: Calling, collector: ValueCollector, script: Sc
         return []
 
     roots = [calling.function, calling.initializer, *calling.initargs, *[value for _, _, value in collector.values]]
-    return list_named_variables(collector.references, roots, {*script.used_variables, *calling.passed_variables})
+    return list_named_variables(collector.references, roots, script.used_variables)
 
 
 def write_items(folder: Path, items: Sequence[Any], references: References) -> list[tuple[bytes, list[str]]]:

@@ -116,6 +116,7 @@ fn explain_parallel_option(error: &clap::Error) -> Option<failure::Failure> {
 
     let (option, hint) = match find_parallel_hint(invalid) {
         Some(hint) => (invalid.as_str(), hint),
+        None if invalid.starts_with('-') => return None,
         None => find_value_separator(words.iter().map(OsString::as_os_str))?,
     };
     Some(failure::Failure::usage(format!("`{option}` belongs to GNU parallel, not to `marea run`")).hint(hint))

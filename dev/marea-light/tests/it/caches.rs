@@ -157,7 +157,7 @@ fn the_warning_about_an_edited_log_outlasts_a_new_piece() {
 fn a_piece_that_may_need_a_second_pass_is_named_once() {
     require_linux!("observing");
     let user = create_user("cat $1.aux 2> /dev/null || echo '??'; echo 1 > $1.aux; echo > $1.pdf");
-    let note = "the reused piece `a` has written a.aux, which it had first looked for and not found";
+    let note = "reused pieces had looked for files before they wrote them: a.aux (piece `a`) and 1 more;";
 
     assert!(!run_job(&user, 1).err.contains(".aux"));
     assert_reports(&user.run("run r --grid x=a,b --dry-run -- sh job.sh {x}"), 0, &[]);
@@ -166,4 +166,54 @@ fn a_piece_that_may_need_a_second_pass_is_named_once() {
 
     fs::remove_file(user.locate("a.aux")).expect("removed");
     assert_reports(&run_job(&user, 1), 0, &[" 1 reused"]);
+}
+
+#[test]
+fn a_change_that_no_piece_has_made_counts_even_during_a_start() {
+    require_linux!("observing");
+    let refresh = "cat .tool/index > .tool/index.lock; mv .tool/index.lock .tool/index";
+    for (path, work) in [(".tool/index", refresh), ("store/data", "echo > store/state")] {
+        let wait = ": > ../began; until [ -s ../edited ]; do sleep 0.02; done";
+        let user = create_user(&format!("cat {path}; {work}; {wait}"));
+        user.write("store/CACHEDIR.TAG", TAG);
+        user.write(path, "old\n");
+
+        let line = "marea run r --once --ignore began --ignore edited -- sh job.sh";
+        let edit = format!("until [ -e ../began ]; do sleep 0.02; done; echo newer > {path}; echo 1 > ../edited");
+        assert_eq!(ok(user.run_script(&format!("{line} & {edit}; wait; {line}"))), "old\nnewer\n", "{path}");
+    }
+}
+
+#[test]
+fn a_test_for_an_existing_file_is_no_check_of_its_age() {
+    require_linux!("observing");
+    let user = create_user("[ -f raw ]; [ -e $1.table ] || cp raw $1.table; [ -e $1.txt ]; sort -o $1.txt $1.table");
+    ok(run_job(&user, 1));
+
+    user.write("raw", "new\n");
+    assert_reports(&run_job(&user, 1), 0, &["a.table, which is outdated, because raw has changed"]);
+}
+
+#[test]
+fn a_private_folder_of_the_user_is_no_cache() {
+    require_linux!("observing");
+    let user = create_user("mktemp -d $TMPDIR/own/XXXXXX > /dev/null; cat $TMPDIR/own/in/*");
+    ok(user.run_script("mkdir -m 700 $TMPDIR/own; mkdir -m 755 $TMPDIR/own/in; echo a > $TMPDIR/own/in/a"));
+    ok(run_job(&user, 1));
+
+    user.write("../tmp/own/in/b", "b\n");
+    assert_eq!(ok(run_job(&user, 1)), "a\nb\na\nb\n");
+}
+
+#[test]
+fn an_output_comes_back_when_no_piece_removes_it_any_more() {
+    require_linux!("observing");
+    let user = create_user("if [ $1 = a ]; then echo > output; elif [ -e flag ]; then rm output; fi");
+    user.write("flag", "");
+    ok(run_job(&user, 1));
+    assert_quiet(&run_job(&user, 1), 2);
+
+    fs::remove_file(user.locate("flag")).expect("removed");
+    ok(run_job(&user, 1));
+    assert!(user.locate("output").exists());
 }

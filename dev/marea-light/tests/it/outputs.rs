@@ -155,6 +155,7 @@ fn binary_outputs_get_no_warning_about_line_breaks() {
         (r"printf '\000'; printf %0999d {}", false),
         (r"printf %0999d {} | tr 0 '\310'", false),
         (r"[ {} = 1 ] && printf pixels || printf '\001\002'", false),
+        (r"printf '\377\330\377{}'", false),
         (r"printf 'caf\351 {}'", true),
     ];
     for (text, is_text) in texts {

@@ -24,13 +24,15 @@ fn create_project() -> User {
         "job.py",
         "import config\ndef work(piece):\n    return config.STAGE\nif __name__ == '__main__':\n    print(work(0))",
     );
+    user.write("jobs/first", "echo ${STAGE-none}");
     user.write("list", "echo ${STAGE-none}\n");
     user
 }
 
 #[test]
 fn a_named_variable_repeats_pieces_when_it_is_set_changed_or_removed() {
-    let commands: [(&str, &[&str]); 8] = [
+    let commands: [(&str, &[&str]); 9] = [
+        ("--each jobs -- sh", &[]),
         ("--range 1..1 -- sh job.sh", &[]),
         ("--range 1..1 -- sh loads.sh", &[]),
         ("--range 1..1 -- ./tool", &[]),
@@ -81,7 +83,10 @@ fn only_the_pieces_whose_scripts_name_a_variable_run_again() {
 #[test]
 fn secrets_and_the_variables_of_the_shell_and_of_marea_repeat_nothing_and_no_value_is_stored() {
     let user = User::new(PROGRAM);
-    user.write("job.sh", ": $TOKEN $PWD $OLDPWD $SHLVL $MAREA_WORKER $MAREA_NOTE $OMP_NUM_THREADS $JOB $STAGE; echo");
+    user.write(
+        "job.sh",
+        ": $TOKEN $PWD $OLDPWD $SHLVL $MAREA_WORKER $MAREA_NOTE $OMP_NUM_THREADS $JOB $STAGE 'KEY_IN_THE_SCRIPT'; echo",
+    );
     for observing in ["", "--no-observe"] {
         let run = |value, workers| {
             let names = ["TOKEN", "OLDPWD", "SHLVL", "MAREA_NOTE", "JOB"];
@@ -94,8 +99,17 @@ fn secrets_and_the_variables_of_the_shell_and_of_marea_repeat_nothing_and_no_val
         };
         ok(run("first-value", 1));
         assert_reports(&run("second-value", 2), 0, &[" 2 reused"]);
+
+        let line = format!("run r{observing} --range 1..2 --secret TOKEN {observing} -- sh job.sh");
+        let variables = [("TOKEN", "third-value"), ("STAGE", "a-private-value")];
+        assert_reports(&run_with(&user, &variables, &line, &[]), 0, &["the variable JOB has changed"]);
+
+        let line = line.replace("--secret TOKEN", "");
+        assert_reports(&run_with(&user, &variables, &line, &[]), 0, &["the variable TOKEN has changed"]);
     }
-    assert!(!contains_text(&user.locate("../state"), "a-private-value"));
+    for text in ["a-private-value", "KEY_IN_THE_SCRIPT"] {
+        assert!(!contains_text(&user.locate("../state"), text), "{text}");
+    }
 }
 
 fn contains_text(path: &Path, text: &str) -> bool {
@@ -143,6 +157,11 @@ fn results_can_be_kept_and_a_later_step_may_have_other_variables() {
 
         let later = user.run("run later --from r -- cat");
         assert!(!later.err.contains("outdated"), "{}", later.err);
+
+        if observing.is_empty() && cfg!(target_os = "linux") {
+            let later = run_with(&user, &[("STAGE", "prod")], "run later --from r -- cat", &[]);
+            assert_reports(&later, 0, &["`r` is outdated, because the variable STAGE has changed"]);
+        }
 
         assert_reports(&run("prod", "--keep-results"), 0, &["although the variable STAGE has changed", " 1 reused"]);
         assert_reports(&run("prod", ""), 0, &[" 1 reused"]);

@@ -8,6 +8,9 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
+/// End of the name of a lock. Some programs write the new content of a file into its lock, and then rename that.
+pub const LOCK_ENDING: &[u8] = b".lock";
+
 /// What a process does with a path. The call may fail afterwards.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Access {

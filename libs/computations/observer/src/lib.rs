@@ -22,7 +22,7 @@ mod trace;
 mod unsupported;
 
 pub use child::{Child, ChildUsage};
-pub use event::{Access, FileKind, FileStat, FolderEntry};
+pub use event::{Access, FileKind, FileStat, FolderEntry, LOCK_ENDING};
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 pub use linux::{Tracer, is_observed, run_helper};
 pub use obstacle::{find_blind_spot, find_obstacle};

@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::event::{Access, Event, FileStat, FolderEntry, ProcessPipes};
+use crate::event::{Access, Event, FileStat, FolderEntry, LOCK_ENDING, ProcessPipes};
 
 /// Everything that processes have done with one path.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,6 +29,10 @@ pub struct FileUse {
     pub inspector: Option<i32>,
     /// The first process that has opened it for reading.
     pub reader: Option<i32>,
+    /// For a name that ends with `.lock`, its state when it was last read or renamed.
+    pub last_read: Option<Box<FileStat>>,
+    /// Its state when another file was first renamed to it.
+    pub replaced: Option<Box<FileStat>>,
     /// True if a process has read the file before any has emptied, replaced or removed it.
     pub reads_earlier: bool,
     /// True if the first access has looked for it in vain.
@@ -43,7 +47,10 @@ pub struct FileUse {
 impl FileUse {
     /// Describes one access.
     pub fn new(path: PathBuf, access: Access, state: Option<FileStat>) -> Self {
+        let is_read_lock = access == Access::Read && path.as_os_str().as_bytes().ends_with(LOCK_ENDING);
         Self {
+            last_read: if is_read_lock { state.map(Box::new) } else { None },
+            replaced: if access == Access::Replace { state.map(Box::new) } else { None },
             path,
             is_relative: false,
             before: state,
@@ -84,6 +91,8 @@ impl FileUse {
         self.writer = later.writer.or(self.writer);
         self.inspector = self.inspector.or(later.inspector);
         self.reader = self.reader.or(later.reader);
+        self.last_read = later.last_read.clone().or(self.last_read.take());
+        self.replaced = self.replaced.take().or_else(|| later.replaced.clone());
     }
 }
 

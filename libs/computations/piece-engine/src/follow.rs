@@ -346,9 +346,9 @@ impl<'f> Follower<'f> {
         self.code.iter().map(|(file, _)| &*file.path)
     }
 
-    /// Returns the variables that the signature covers, and the secrets.
+    /// Returns the variables that the signature covers.
     pub fn list_signed_variables(&self) -> impl Iterator<Item = String> {
-        self.description.list_followed_variables().into_keys().chain(self.names.variables.keys().cloned())
+        self.description.options.collect_variables().into_keys().chain(self.names.variables.keys().cloned())
     }
 
     pub fn commands(&self) -> &PieceCommands {

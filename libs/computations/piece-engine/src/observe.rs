@@ -17,6 +17,8 @@ mod origins;
 mod places;
 mod races;
 mod recorder;
+mod refreshes;
+mod second_passes;
 mod states;
 mod unobserved;
 mod uses;
@@ -46,6 +48,7 @@ use self::{
     origins::{Origins, Verdicts},
     places::Places,
     races::Races,
+    second_passes::SecondPasses,
     states::StateReader,
     variables::VariableMemory,
     writes::Writes,
@@ -56,7 +59,7 @@ pub(crate) use self::{
     lookups::list_lookup_variables,
     recorder::{RecordedPiece, Recorder},
     unobserved::UnobservedResults,
-    variables::{NamedVariable, VariableRules},
+    variables::{NamedVariable, VariableRules, is_hidden_name},
     writes::WriteMemory,
 };
 
@@ -106,8 +109,8 @@ pub(crate) struct ObservedFiles {
     links: LinkReader,
     lookups: Lookups,
     variables: VariableMemory,
-    /// True if the environment of this process says nothing about the run.
-    pub skips_named_variables: bool,
+    /// True if a variable that this process lacks may have been set only for the command of the run.
+    pub skips_unset_variables: bool,
     states: StateReader,
     command: String,
     sets: Mutex<PathSets>,
@@ -118,6 +121,8 @@ pub(crate) struct ObservedFiles {
     verdicts: Mutex<Verdicts>,
     /// The outdated files that the user should delete.
     outdated: Mutex<BTreeSet<RawText>>,
+    /// The reused pieces that may need a second pass.
+    second_passes: Mutex<SecondPasses>,
     races: Mutex<Races>,
     checked: Mutex<CheckMemory>,
     /// By a hash of the folder and its listing.
@@ -131,13 +136,9 @@ pub(crate) struct ObservedFiles {
 impl ObservedFiles {
     /// Reads the sets of a run. `memory` is what earlier starts have learned.
     pub fn open(surroundings: Surroundings<'_>, memory: WriteMemory) -> Result<Self> {
-        let places = Places::new(&surroundings);
-        let VariableRules { exempt, scripts } = surroundings.variables;
-        let scripts = scripts.iter().map(|path| places.locate(path)).collect();
         let files = Self {
             lookups: Lookups::new(surroundings.read_variable),
-            variables: VariableMemory::new(exempt, scripts),
-            skips_named_variables: false,
+            skips_unset_variables: false,
             states: StateReader::default(),
             sets: PathSets::read(surroundings.folder)?.into(),
             first_pieces: Mutex::default(),
@@ -149,15 +150,17 @@ impl ObservedFiles {
             origins: OnceLock::new(),
             verdicts: Mutex::default(),
             outdated: Mutex::default(),
+            second_passes: Mutex::default(),
             races: Mutex::default(),
             links: LinkReader::default(),
-            places: places.into(),
+            places: Places::new(&surroundings).into(),
+            variables: VariableMemory::new(surroundings.variables),
             folder: surroundings.folder.clone(),
             start: surroundings.start,
             command: surroundings.command,
         };
 
-        let edited = files.writes.lock().find_edited_log(|path| files.states.read_path(path));
+        let edited = files.writes.lock().note_edited_logs(|path| files.states.read_path(path));
         if let Some(path) = edited {
             files.add_file_note("edited log", &path, || {
                 format!("warning: {path} has changed, but no piece runs again, because several pieces read and write it; if their results depend on the change, use --again")
@@ -290,7 +293,14 @@ impl ObservedFiles {
     pub fn list_notes(&self) -> Vec<String> {
         let changes = self.writes.lock().list_notes(|path| self.is_ignored(path.as_path()));
         let outdated = self.list_outdated();
-        self.notes.lock().values().cloned().chain(outdated).chain(changes).collect()
+        self.notes
+            .lock()
+            .values()
+            .cloned()
+            .chain(outdated)
+            .chain(self.second_passes.lock().describe())
+            .chain(changes)
+            .collect()
     }
 
     fn add_note(&self, topic: &'static str, note: impl FnOnce() -> String) {

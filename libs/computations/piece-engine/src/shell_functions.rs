@@ -7,21 +7,22 @@ use pieces::{RawText, hash_value};
 /// Beginning of the name of the variable that has a function.
 pub(crate) const FUNCTION_PREFIX: &str = "BASH_FUNC_";
 
+/// Returns the name of the variable of each function, and its text.
+fn list_exported() -> impl Iterator<Item = (String, RawText)> {
+    std::env::vars_os().filter_map(|(name, text)| {
+        let name = name.into_string().ok().filter(|name| name.starts_with(FUNCTION_PREFIX))?;
+        Some((name, text.into()))
+    })
+}
+
 /// Returns a hash of each function, by the name of its variable.
 pub(crate) fn hash_exported() -> BTreeMap<String, u64> {
-    let read = |(name, text): (std::ffi::OsString, _)| {
-        let name = name.into_string().ok().filter(|name| name.starts_with(FUNCTION_PREFIX))?;
-        Some((name, hash_value(&RawText::from(text))))
-    };
-    std::env::vars_os().filter_map(read).collect()
+    list_exported().map(|(variable, text)| (variable, hash_value(&text))).collect()
 }
 
 /// Returns the text of each function, by its name.
 pub(crate) fn read_exported() -> BTreeMap<String, Vec<u8>> {
-    let read = |(variable, text): (std::ffi::OsString, std::ffi::OsString)| {
-        Some((name_function(variable.to_str()?)?.to_owned(), text.into_encoded_bytes()))
-    };
-    std::env::vars_os().filter_map(read).collect()
+    list_exported().filter_map(|(variable, text)| Some((name_function(&variable)?.to_owned(), text.0))).collect()
 }
 
 /// Returns the name of the function in a variable; `None` for any other variable.

@@ -124,7 +124,7 @@ pub fn is_binary(bytes: &[u8]) -> bool {
     // Texts in encodings other than UTF-8 have spaces, digits or line breaks between their letters.
     let invalid: usize = bytes.utf8_chunks().map(|chunk| chunk.invalid().len()).sum();
     let has_words = bytes.iter().filter(|byte| byte.is_ascii_whitespace()).count() * MAX_WORD_BYTES >= bytes.len();
-    bytes.iter().any(is_control) || (invalid > bytes.len() / 10 && !has_words && bytes.len() > MAX_WORD_BYTES)
+    bytes.iter().any(is_control) || (invalid > bytes.len() / 10 && !has_words)
 }
 
 /// Removes the sequences with which programs choose colors and move the cursor.

@@ -30,7 +30,9 @@ pub fn describe_run(options: &ComputationOptions) -> Result<RunDescription, Fail
         let message = "expected exactly one source of pieces: --each, --lines, --rows, --range, --grid, --chunks, --from or --split; or --once for none";
         return Err(Failure::usage(message).hint(separator.map_or(EXAMPLE, |(_, hint)| hint)));
     }
-    if let Some((separator, hint)) = separator.filter(|_| !options.run.once) {
+    if let Some((separator, hint)) = separator
+        && !options.run.once
+    {
         warn(format!("`{separator}` is passed to the command as it is; unlike in GNU parallel, {hint}"));
     }
 

@@ -1,7 +1,7 @@
 //! Hints for people who give `run` the options of GNU parallel.
 
 /// Spellings of an option, and Marea's way to do the same.
-const HINTS: [(&[&str], &str); 21] = [
+const HINTS: [(&[&str], &str); 24] = [
     (
         &[":::", ":::+"],
         "give the values before `--`: `--each *.txt`, `--range 1..9`, or `--grid size=s,m,l` for {size}",
@@ -34,6 +34,12 @@ const HINTS: [(&[&str], &str); 21] = [
     (&["--dryrun"], "use `--dry-run`"),
     (&["--env"], "local pieces get your environment; for a cluster, use `--set NAME=VALUE` or `--secret NAME`"),
     (&["--memfree", "--memsuspend"], "`--memory 2Gi` lowers the number of workers to what fits into the free memory"),
+    (&["--workdir", "--wd"], "pieces run in the working folder; to change that, use `--shell 'cd FOLDER && …'`"),
+    (&["-q", "--quote"], "no shell reads the words after `--`, so they need no further quotes"),
+    (
+        &["--shuf"],
+        "pieces start in the order of their list, so shuffle that: `shuf list | {marea} run NAME --lines - …`",
+    ),
     (&["-I", "--replace"], "the placeholder for the value is always {}"),
 ];
 

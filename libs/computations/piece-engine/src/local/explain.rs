@@ -19,7 +19,7 @@ use serde::Serialize;
 use super::memory::Memory;
 use crate::{
     follow::{PROGRAM_PREFIX, fingerprint::read_path},
-    observe::{ObservedFiles, StartFacts, Surroundings, VariableRules},
+    observe::{ObservedFiles, StartFacts, Surroundings, VariableRules, is_hidden_name},
     shell_functions::FUNCTION_PREFIX,
     sources::{FileSearch, OwnOutputs, RemovedFiles},
 };
@@ -131,6 +131,9 @@ impl RunInspector {
     /// Returns the paths of a piece, sorted by their use.
     pub fn explain_piece(&self, piece: &Piece, record: &Record) -> Vec<ExplainedPath> {
         let observed = record.observed.iter().flat_map(|observed| self.files.explain(piece, observed));
+        let is_shown = |(path, changes): &(ObservedPath, Vec<String>)| {
+            !(matches!(path.1, PathState::Variable(_)) && is_hidden_name(&path.0) && changes.is_empty())
+        };
         let explain = |(ObservedPath(path, state), changes)| {
             let is_set_variable =
                 matches!(state, PathState::Variable(1..)) && !path.0.starts_with(FUNCTION_PREFIX.as_bytes());
@@ -149,7 +152,7 @@ impl RunInspector {
             changes: cause.iter().map(|cause| cause.describe(false)).collect(),
             is_set_variable: false,
         });
-        let mut paths: Vec<ExplainedPath> = observed.map(explain).chain(named).collect();
+        let mut paths: Vec<ExplainedPath> = observed.filter(is_shown).map(explain).chain(named).collect();
         paths.sort_unstable();
         paths.dedup();
         paths
@@ -184,9 +187,9 @@ impl RunInspector {
     }
 
     /// Returns a reason for which the same command would run pieces again, or other pieces. Each step of a pipeline may
-    /// have its own variables, so those do not count.
+    /// have variables of its own, so one that is not set now does not count.
     pub fn find_change(mut self) -> Result<Option<String>> {
-        self.files.skips_named_variables = true;
+        self.files.skips_unset_variables = true;
 
         let list = self.memory.last_start.list.as_ref().filter(|(path, _)| path.as_path().exists());
         if let Some(cause) = list.and_then(|(path, state)| self.compare_file(path, *state)) {

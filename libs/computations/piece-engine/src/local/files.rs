@@ -1,5 +1,7 @@
 //! Shows the planner the files on this computer: those that were observed, and those that commands name.
 
+mod variables;
+
 use std::{
     collections::BTreeSet,
     sync::{
@@ -10,18 +12,15 @@ use std::{
 
 use parking_lot::Mutex;
 use pieces::{
-    Change, ListedPiece, Record, SeenPath, Start, Usage, VariableHashes,
+    ListedPiece, Record, SeenPath, Start, Usage,
     observed::Observation,
-    plan::{Cause, CauseKind, FileView, ObservationCheck, VariableCheck},
+    plan::{Cause, FileView, ObservationCheck, VariableCheck},
 };
 
 use crate::{
     follow::Follower,
     observe::{NamedVariable, ObservedFiles, UnobservedResults},
 };
-
-/// Maximum number of variables that a note names.
-const MAX_NAMED_VARIABLES: usize = 10;
 
 /// The files of one start. Threads may share it.
 pub(super) struct StartFiles<'f> {
@@ -50,44 +49,6 @@ impl<'f> StartFiles<'f> {
             unknown_variables: Mutex::default(),
             shared_variables: OnceLock::new(),
         }
-    }
-
-    /// Returns the variables for a new record that is not fully observed; `None` if its scripts name none.
-    pub fn hash_variables(&self, listed: &ListedPiece, record: &Record) -> Option<VariableHashes> {
-        hash_set_variables(&self.list_variables(listed, record))
-    }
-
-    /// Returns the variables that the command of a piece and its scripts name.
-    fn list_variables(&self, listed: &ListedPiece, record: &Record) -> BTreeSet<NamedVariable> {
-        let files = &self.observed;
-        let own_command = self.named.find_own_command(listed);
-        let mut variables = BTreeSet::from_iter(files.list_command_variables(own_command).iter().cloned());
-        if let Some(observation) = &record.observed {
-            variables.extend(files.list_observed_variables(observation));
-        }
-
-        if !record.is_fully_observed() {
-            let inputs = record.seen.iter().filter(|seen| matches!(seen.usage, Usage::Input | Usage::Read));
-            let inputs = inputs.filter(|seen| seen.change == Change::None);
-            variables.extend(files.list_file_variables(inputs.map(|seen| seen.path.as_path())));
-            if own_command.is_none() {
-                let shared = self.shared_variables.get_or_init(|| files.list_file_variables(self.named.list_code()));
-                variables.extend(shared.iter().cloned());
-            }
-        }
-        variables
-    }
-
-    fn describe_unknown_variables(&self) -> Option<String> {
-        let names = self.unknown_variables.lock();
-        let shown = Vec::from_iter(names.iter().take(MAX_NAMED_VARIABLES).map(String::as_str)).join(", ");
-        let more = match names.len().saturating_sub(MAX_NAMED_VARIABLES) {
-            0 => String::new(),
-            count => format!(" and {count} more"),
-        };
-        (!names.is_empty()).then(|| {
-            format!("an earlier version of Marea has stored reused results without the variables that their scripts name: {shown}{more}; if they had other values then, use --again")
-        })
     }
 
     pub fn note_unobserved(&self) {
@@ -143,25 +104,7 @@ impl FileView for StartFiles<'_> {
     }
 
     fn check_variables(&self, listed: &ListedPiece, record: &Record) -> VariableCheck {
-        let is_of_earlier_version = record.start < self.variables_since;
-        if !is_of_earlier_version && record.variables.is_none() {
-            return VariableCheck::default();
-        }
-
-        let variables = self.list_variables(listed, record);
-        let now = hash_set_variables(&variables);
-        let change = record.variables.as_ref().zip(now.as_ref()).and_then(|(before, now)| {
-            let has_changed = |name: &&String| before.get(*name) != now.get(*name) && !self.observed.is_exempt(name);
-            let name = before.keys().chain(now.keys()).find(has_changed)?;
-            Some(Cause { kind: CauseKind::Variable, path: name.as_str().into() })
-        });
-
-        if is_of_earlier_version && change.is_none() {
-            let likely = variables.into_iter().filter(|variable| variable.hash != 0 || variable.is_certain);
-            self.unknown_variables.lock().extend(likely.map(|variable| variable.name));
-        }
-        let is_outdated = record.variables.is_none() || change.is_some();
-        VariableCheck { renewed: if is_outdated { now } else { None }, change }
+        self.compare_variables(listed, record)
     }
 
     fn note_reuse(&self, record: &Record) {
@@ -171,10 +114,4 @@ impl FileView for StartFiles<'_> {
             self.unobserved.iter().for_each(|results| results.lock().add(record));
         }
     }
-}
-
-/// Returns the hashes of those variables that are set; `None` for an empty list.
-fn hash_set_variables(variables: &BTreeSet<NamedVariable>) -> Option<VariableHashes> {
-    let set = variables.iter().filter(|variable| variable.hash != 0);
-    (!variables.is_empty()).then(|| set.map(|variable| (variable.name.clone(), variable.hash)).collect())
 }

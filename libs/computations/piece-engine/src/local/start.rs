@@ -1,6 +1,6 @@
 //! Plans a start on this computer: reads the files of the run and of its pieces, and asks the planner.
 
-use std::{collections::HashSet, fs::File, path::Path};
+use std::{collections::HashSet, fs::File};
 
 use jiff::Timestamp;
 use pieces::{
@@ -83,9 +83,10 @@ impl LocalRun {
             start: StartFacts { time: start, settings: basis.settings, ignored: self.paths.ignored.clone(), has_lock },
             command: self.description.show_command(),
             read_variable: &|name| self.executor.read_variable(name),
-            variables: VariableRules { exempt, scripts: follower.list_code().map(Path::to_owned).collect() },
+            variables: VariableRules { exempt, secrets: options.secret.iter().cloned().collect() },
         };
         let observed = ObservedFiles::open(surroundings, memory.writes.clone())?;
+        observed.add_scripts(follower.list_code());
         if let Some((killed, data)) = killed.filter(|_| !options.again) {
             for state in data.read_pieces() {
                 state?

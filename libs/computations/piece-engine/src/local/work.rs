@@ -252,6 +252,9 @@ impl WorkerThread<'_> {
         let trace = self.worker.watch.take_trace()?;
         let companions = || open.values().take(if trace.own.files.is_empty() { 0 } else { usize::MAX });
         let named = &self.pool.files.named;
+        for listed in pieces {
+            self.pool.files.note_scripts(listed);
+        }
         let own_files =
             pieces.iter().zip(paths).flat_map(|(listed, paths)| named.select_own_files(listed, &paths.before));
         let piece = RecordedPiece {

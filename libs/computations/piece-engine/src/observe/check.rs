@@ -78,8 +78,8 @@ impl ObservedFiles {
             kept.get_or_insert(cause);
         }
         remarks.into_iter().for_each(|remark| self.add_remark(remark));
-        if let Some(path) = &observation.sought_output {
-            self.note_second_pass(piece, path);
+        if let Some(path) = observation.sought_output.as_ref().filter(|path| !self.is_ignored(path.as_path())) {
+            self.second_passes.lock().add(piece, path);
         }
 
         let is_renewed = paths.is_some() || sets != observation.sets || observation.sought_output.is_some();
@@ -90,13 +90,6 @@ impl ObservedFiles {
             sought_output: None,
         };
         Ok(ObservationCheck { renewed: is_renewed.then(renew), kept })
-    }
-
-    fn note_second_pass(&self, piece: &Piece, path: &RawText) {
-        self.add_file_note("second pass", path, || {
-            let writer = if piece.0.is_empty() { "command".to_owned() } else { format!("piece `{}`", piece.label()) };
-            format!("the reused {writer} has written {path}, which it had first looked for and not found; if it needs a second pass to read that file, use --again")
-        });
     }
 
     /// Notes a finding that makes no piece run again.

@@ -15,14 +15,13 @@ pub(super) use self::folders::FolderVerdict;
 use super::{
     ObservedFiles,
     links::hash_link,
-    lookups::is_lookup_variable,
     origins::{OWN_RUN, OutdatedFile},
     places::{is_named_log, is_sqlite_log},
     states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
 };
-use crate::{
-    follow::{fingerprint::MAX_COMPARED_BYTES, is_executable},
-    shell_functions::name_function,
+use crate::follow::{
+    fingerprint::{MAX_COMPARED_BYTES, stamp_file},
+    is_executable,
 };
 
 /// Maximum number of changes that are kept for a set. The first decides, unless `--keep-results` passes over it.
@@ -111,17 +110,8 @@ impl ObservedFiles {
         let ObservedPath(path, state) = observed;
         let (kind, now) = match state {
             PathState::Variable(hash) => {
-                let name = path.to_string();
-                if !is_lookup_variable(&name) && (self.skips_named_variables || self.is_exempt(&name)) {
-                    return None;
-                }
-
-                let now = self.lookups.hash_variable(&name, &self.places);
-                let cause = match name_function(&name) {
-                    Some(function) => change(CauseKind::Function, &function.into()),
-                    None => change(CauseKind::Variable, path),
-                };
-                findings.extend((now != *hash).then_some(cause));
+                let (cause, now) = self.examine_variable(path, *hash)?;
+                findings.push(Finding::Change(cause));
                 return Some(PathState::Variable(now));
             }
             PathState::Library(found) => {
@@ -259,7 +249,7 @@ impl ObservedFiles {
             }
             return Some((None, now));
         }
-        let writes = self.writes.lock();
+        let mut writes = self.writes.lock();
         let has_other_content = is_file && matches!(state, PathState::Read(_) | PathState::Inspected(_));
         let is_excused = match writes.find_log(path) {
             // A piece that has only read a log depends on the lines that others add to it.
@@ -269,8 +259,9 @@ impl ObservedFiles {
             Some(_) => is_file || !matches!(state, PathState::Read(_)) || writes.is_read_by_writers(path),
             None => writes.is_scratch(path) && !has_other_content && !state.is_write(),
         };
+        let stamps = state.fingerprint().zip(stat).map(|(earlier, now)| (earlier.stamp, stamp_file(now)));
         let is_refreshed =
-            has_other_content && state.fingerprint().is_some_and(|read| writes.is_refreshed_since(path, read));
+            has_other_content && stamps.is_some_and(|(earlier, now)| writes.refreshes().leads_to(path, earlier, now));
         drop(writes);
 
         let is_own = about.is_some_and(|about| self.places.own.is_redirected(&about));

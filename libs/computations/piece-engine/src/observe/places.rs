@@ -88,6 +88,8 @@ pub(super) struct Places {
     /// The state folder, as it is named and without links.
     state: [PathBuf; 2],
     home: Option<PathBuf>,
+    /// The shell's previous folder, if that is not in the working folder.
+    previous: Option<PathBuf>,
     caches: Vec<PathBuf>,
     temporary: Vec<PathBuf>,
     ignored: Vec<PathPattern>,
@@ -174,6 +176,7 @@ impl Places {
             logical: find_logical_folder(),
             state: [fs::canonicalize(&state).unwrap_or_else(|_| state.clone()), state],
             home: (surroundings.read_variable)("HOME").map(|home| remove_dots(home.as_ref())),
+            previous: read_folder("OLDPWD").filter(|folder| !folder.starts_with(&here)),
             caches: CACHE_VARIABLES.into_iter().filter_map(read_folder).collect(),
             temporary: TEMPORARY_FOLDERS.into_iter().map(PathBuf::from).chain(read_folder("TMPDIR")).collect(),
             ignored: parse_ignored(&surroundings.start.ignored),
@@ -276,6 +279,11 @@ impl Places {
         let Some(rest) = self.home.as_ref().and_then(|home| strip_folder(path, home)) else { return false };
         let is_own = [&b".config/"[..], b".local/bin/"].iter().any(|folder| rest.starts_with(folder));
         rest.starts_with(b".") && rest.contains(&b'/') && !is_own && self.strip_common_folders(path).len() >= rest.len()
+    }
+
+    /// Returns true for the folder in `OLDPWD`, which bash looks at when it starts.
+    pub fn is_previous_folder(&self, path: &Path) -> bool {
+        self.previous.as_deref() == Some(path)
     }
 
     pub fn is_in_state(&self, path: &Path) -> bool {

@@ -14,7 +14,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use observer::{Access, FileKind, FileStat, FileUse};
+use observer::{Access, FileKind, FileStat, FileUse, LOCK_ENDING};
 use pieces::{
     Fingerprint, PieceId, RawText,
     observed::{Listing, ObservedPath, PathState},
@@ -100,6 +100,8 @@ struct Neighbors<'t> {
     sources: HashSet<&'t Path>,
     /// Names of the modules whose bytecode it has opened.
     compiled: HashSet<&'t OsStr>,
+    /// The last state of each lock that was renamed, by the path without `.lock`.
+    renamed_locks: HashMap<&'t [u8], FileStat>,
     /// The files that existed and were removed or renamed, by their inodes.
     moved: HashMap<u64, FileStat>,
     /// State now of each path that was opened for writing.
@@ -130,6 +132,14 @@ impl<'t> Neighbors<'t> {
             })
             .filter_map(Path::file_prefix)
             .collect(),
+            renamed_locks: uses
+                .iter()
+                .filter(|used| used.writer.is_some() && used.has_any(&[Access::Remove]))
+                .filter_map(|used| {
+                    let file = used.path.as_os_str().as_encoded_bytes().strip_suffix(LOCK_ENDING)?;
+                    Some((file, **used.last_read.as_ref()?))
+                })
+                .collect(),
             moved: uses
                 .iter()
                 .filter(|used| used.has_any(&[Access::Remove]))
@@ -222,6 +232,10 @@ impl UseReader<'_, '_> {
     fn read_use(&mut self, used: &FileUse, neighbors: &Neighbors<'_>) {
         let places = &self.files.places;
         let is_named = self.named.contains(&used.path) && !places.is_in_state(&used.path);
+        if !is_named && used.has_only(Access::Stat) && places.is_previous_folder(&used.path) {
+            return;
+        }
+
         let mut class = if is_named { PathClass::Plain } else { places.classify(&used.path) };
         self.cache_use = None;
         if !is_named && matches!(class, PathClass::Plain | PathClass::Cache) {
@@ -361,9 +375,9 @@ impl UseReader<'_, '_> {
         let state = match now.filter(|now| now.has_same_content(stat)) {
             // The piece has written it under another name, through a link.
             None if now.is_some() && neighbors.written.values().any(|written| *written == now) => return,
-            None if (class == PathClass::Cache && now.is_none()) || self.cache_use == Some(CacheUse::Maintained) => {
-                return;
-            }
+            None if class == PathClass::Cache && now.is_none() => return,
+            // The next start knows whether a piece has changed it.
+            None if self.cache_use.is_some() => return self.add(name, PathState::Cached(describe_stamp(stat))),
             None => PathState::Disturbed,
             Some(now) if class == PathClass::Cache => {
                 PathState::Cached(self.files.states.read(&used.path, now, None, MAX_COMPARED_BYTES))

@@ -10,10 +10,11 @@ use std::{
 };
 
 use observer::{FileKind, FileStat};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use pieces::{
-    RawText,
+    RawText, hash_value,
     observed::{Observation, ObservedPath, PathState, SetId},
+    plan::{Cause, CauseKind},
     template::names::INCIDENTAL_VARIABLES,
 };
 
@@ -21,14 +22,18 @@ use self::{
     names::{Evidence, find_names, list_words},
     scripts::{has_installed_path, has_script_name, read_script},
 };
-use super::{ObservedFiles, places::PathClass, states::read_stat};
+use super::{ObservedFiles, lookups::is_lookup_variable, places::PathClass, states::read_stat};
 use crate::{follow::fingerprint::stamp_file, shell_functions};
 
 /// `marea.Pool` lists the variables of its function in this one, because no file has the source of that function.
 const POOL_VARIABLE: &str = "MAREA_NAMED_VARIABLES";
 /// Beginning of the names of Marea's own variables.
 const OWN_PREFIX: &str = "MAREA_";
-/// Variables that each shell sets anew.
+/// Stands for the value of a secret. If the variable is no secret at a later start, it counts as changed.
+const SECRET: u64 = u64::MAX;
+/// Beginning of the hash that stands for a name.
+const HIDDEN_MARK: &str = "#";
+/// Variables that shells set by themselves.
 const SHELL_VARIABLES: [&str; 4] = ["PWD", "OLDPWD", "SHLVL", "_"];
 /// Maximum number of names per script whose variables are not set. A script may contain a long table of codes.
 const MAX_UNSET_NAMES: usize = 1_000;
@@ -38,10 +43,10 @@ const MAX_REMEMBERED: usize = 10_000;
 /// What the options and the command of a run say about its variables.
 #[derive(Default)]
 pub(crate) struct VariableRules {
-    /// Variables that repeat nothing, or that are part of the signature.
+    /// Variables that Marea sets, or that are part of the signature.
     pub exempt: HashSet<String>,
-    /// The code that the command runs or loads, from the working folder. These files are scripts whatever their names.
-    pub scripts: Vec<PathBuf>,
+    /// The variables of `--secret`.
+    pub secrets: HashSet<String>,
 }
 
 /// A variable that some code may read.
@@ -56,31 +61,45 @@ pub(crate) struct NamedVariable {
 
 impl NamedVariable {
     pub(super) fn to_observed(&self) -> ObservedPath {
-        ObservedPath(self.name.as_str().into(), PathState::Variable(self.hash))
+        let name = if self.hash == 0 { hide_name(&self.name) } else { self.name.as_str().into() };
+        ObservedPath(name, PathState::Variable(self.hash))
     }
+}
+
+/// Returns the form in which records have the name of a variable that is not set. Such a word may be a password.
+pub(super) fn hide_name(name: &str) -> RawText {
+    format!("{HIDDEN_MARK}{:x}", hash_value(&name)).as_str().into()
+}
+
+/// Returns true for a result of [`hide_name`].
+pub(crate) fn is_hidden_name(name: &RawText) -> bool {
+    name.0.starts_with(HIDDEN_MARK.as_bytes())
 }
 
 pub(crate) type VariableList = Arc<[NamedVariable]>;
 
 /// The names that one start has found so far.
 pub(super) struct VariableMemory {
-    exempt: HashSet<String>,
-    /// Absolute paths.
-    scripts: HashSet<PathBuf>,
+    rules: VariableRules,
+    /// Absolute paths of the files that commands run or load, and whose names do not show that.
+    scripts: RwLock<HashSet<PathBuf>>,
     /// The text of each exported function of bash, by its name.
     functions: BTreeMap<String, Vec<u8>>,
+    /// The variables that are set now, by their hidden names.
+    set_names: OnceLock<HashMap<RawText, String>>,
     of_command: OnceLock<VariableList>,
-    /// By the stamps of the scripts.
-    of_scripts: Mutex<HashMap<u64, VariableList>>,
+    /// By the stamps of the files, and by whether they were known to be scripts.
+    of_scripts: Mutex<HashMap<(u64, bool), VariableList>>,
     of_sets: Mutex<HashMap<SetId, VariableList>>,
 }
 
 impl VariableMemory {
-    pub fn new(exempt: HashSet<String>, scripts: HashSet<PathBuf>) -> Self {
+    pub fn new(rules: VariableRules) -> Self {
         Self {
-            exempt,
-            scripts,
+            rules,
+            scripts: RwLock::default(),
             functions: shell_functions::read_exported(),
+            set_names: OnceLock::new(),
             of_command: OnceLock::new(),
             of_scripts: Mutex::default(),
             of_sets: Mutex::default(),
@@ -89,12 +108,52 @@ impl VariableMemory {
 }
 
 impl ObservedFiles {
-    /// Returns true if a change of a variable that a script names repeats nothing.
-    pub(crate) fn is_exempt(&self, name: &str) -> bool {
-        name.starts_with(OWN_PREFIX)
-            || SHELL_VARIABLES.contains(&name)
-            || self.variables.exempt.contains(name)
-            || self.is_ignored(Path::new(name))
+    /// Returns true for a variable that is never recorded.
+    fn is_exempt(&self, name: &str) -> bool {
+        name.starts_with(OWN_PREFIX) || SHELL_VARIABLES.contains(&name) || self.variables.rules.exempt.contains(name)
+    }
+
+    /// Returns true if a change of a variable that a script names repeats its pieces at this start.
+    pub(crate) fn follows_variable(&self, name: &str) -> bool {
+        !self.is_exempt(name) && !self.variables.rules.secrets.contains(name) && !self.is_ignored(Path::new(name))
+    }
+
+    /// Notes files that a command runs or loads, from the working folder. They are scripts whatever their names.
+    pub(crate) fn add_scripts<'p>(&self, paths: impl Iterator<Item = &'p Path>) {
+        for path in paths.filter(|path| !has_script_name(path)) {
+            self.variables.scripts.write().insert(self.places.locate(path));
+        }
+    }
+
+    /// Compares a recorded variable with the environment. Returns its change, and its hash now.
+    pub(super) fn examine_variable(&self, recorded: &RawText, hash: u64) -> Option<(Cause, u64)> {
+        let name = if is_hidden_name(recorded) {
+            let list = || {
+                let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+                names.map(|name| (hide_name(&name), name)).collect()
+            };
+            match self.variables.set_names.get_or_init(list).get(recorded) {
+                Some(name) => name.clone(),
+                None if hash == 0 || self.skips_unset_variables => return None,
+                // `--keep-results` has kept the result when the variable was set.
+                None => return Some((Cause::without_path(CauseKind::Settings), 0)),
+            }
+        } else {
+            recorded.to_string()
+        };
+
+        let now = self.lookups.hash_variable(&name, &self.places);
+        // Without the command line of the run, a variable may be one of its secrets, or be set only for that command.
+        let is_unknown = (hash == SECRET && self.start.settings.is_none()) || (now == 0 && self.skips_unset_variables);
+        if now == hash || !(is_lookup_variable(&name) || (self.follows_variable(&name) && !is_unknown)) {
+            return None;
+        }
+
+        let cause = match shell_functions::name_function(&name) {
+            Some(function) => Cause { kind: CauseKind::Function, path: function.into() },
+            None => Cause { kind: CauseKind::Variable, path: name.as_str().into() },
+        };
+        Some((cause, now))
     }
 
     /// Returns the variables in the command of a piece. `own` is its text, unless all pieces have the same command.
@@ -111,7 +170,9 @@ impl ObservedFiles {
         Arc::clone(self.variables.of_command.get_or_init(|| {
             let of_pool = std::env::var(POOL_VARIABLE).unwrap_or_default();
             let mut names = scan(self.command.as_bytes());
-            names.extend(of_pool.split_whitespace().map(|name| (name, Evidence::Possible)));
+            for name in of_pool.split_whitespace() {
+                names.entry(name).or_insert(Evidence::Possible);
+            }
             self.read_values(names)
         }))
     }
@@ -121,13 +182,13 @@ impl ObservedFiles {
         if stat.kind != FileKind::File || has_installed_path(path, &self.places) {
             return None;
         }
-        let is_script = has_script_name(path) || self.variables.scripts.contains(path);
+        let is_script = has_script_name(path) || self.variables.scripts.read().contains(path);
         if !is_script && !is_run && path.extension().is_some() {
             return None;
         }
 
-        let stamp = stamp_file(stat);
-        if let Some(known) = self.variables.of_scripts.lock().get(&stamp) {
+        let key = (stamp_file(stat), is_script);
+        if let Some(known) = self.variables.of_scripts.lock().get(&key) {
             return Some(Arc::clone(known));
         }
 
@@ -138,7 +199,7 @@ impl ObservedFiles {
         if known.len() == MAX_REMEMBERED {
             known.clear();
         }
-        known.insert(stamp, Arc::clone(&variables));
+        known.insert(key, Arc::clone(&variables));
         Some(variables)
     }
 
@@ -147,7 +208,7 @@ impl ObservedFiles {
         let mut variables = BTreeSet::new();
         for path in paths.map(|path| self.places.locate(path)) {
             let may_be_script =
-                has_script_name(&path) || path.extension().is_none() || self.variables.scripts.contains(&path);
+                has_script_name(&path) || path.extension().is_none() || self.variables.scripts.read().contains(&path);
             if may_be_script
                 && self.places.classify(&path) == PathClass::Plain
                 && let Some(found) = read_stat(&path).and_then(|stat| self.list_script_variables(&path, stat, false))
@@ -196,7 +257,11 @@ impl ObservedFiles {
         let mut uncalled = Vec::from_iter(&self.variables.functions);
         let mut pending = vec![text];
         while let Some(text) = pending.pop() {
-            names.extend(find_names(text));
+            for (name, evidence) in find_names(text) {
+                let known = names.entry(name).or_insert(evidence);
+                *known = evidence.max(*known);
+            }
+
             let is_called =
                 |name: &str| list_words(name.as_bytes()).all(|part| list_words(text).any(|word| word == part));
             pending.extend(uncalled.extract_if(.., |(name, _)| is_called(name)).map(|(_, text)| &text[..]));
@@ -207,7 +272,8 @@ impl ObservedFiles {
     fn read_values(&self, names: BTreeMap<&str, Evidence>) -> VariableList {
         let mut variables = vec![];
         for (name, evidence) in names.into_iter().filter(|(name, _)| !self.is_exempt(name)) {
-            let hash = self.lookups.hash_variable(name, &self.places);
+            let is_secret = self.variables.rules.secrets.contains(name) && !is_lookup_variable(name);
+            let hash = if is_secret { SECRET } else { self.lookups.hash_variable(name, &self.places) };
             variables.push(NamedVariable { name: name.to_owned(), hash, is_certain: evidence == Evidence::Certain });
         }
 

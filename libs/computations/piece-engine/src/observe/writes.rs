@@ -7,19 +7,16 @@ use std::{
 };
 
 use pieces::{
-    Fingerprint, PieceId, RawText, Start, WRITE_BITS,
+    Fingerprint, PieceId, RawText, Start,
     observed::{ObservedPath, PathState},
 };
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::states::read_stat;
-use crate::follow::fingerprint::stamp_file;
+use super::refreshes::Refreshes;
 
 /// Maximum number of changed files among which one is chosen for the note.
 const MAX_NOTED_PATHS: usize = 100;
-/// Maximum number of earlier versions that are remembered of a refreshed file. The readers of further ones run again.
-const MAX_REFRESHES: usize = 10_000;
 
 /// What a run remembers about the files that its pieces write. Numbers are hashes of paths.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +29,7 @@ pub(crate) struct WriteMemory {
     /// Those of them that somebody else has changed since reused pieces ran.
     edited_logs: BTreeSet<RawText>,
     /// The inputs that the programs of the pieces refresh.
-    refreshed: BTreeMap<RawText, RefreshedFile>,
+    refreshes: Refreshes,
     /// Files that pieces have written into caches, and temporary files that other pieces have seen.
     scratch: BTreeSet<u64>,
     /// True if any piece has listed a folder.
@@ -42,15 +39,6 @@ pub(crate) struct WriteMemory {
     /// When the starts ran that were killed since the last complete one, in microseconds since 1970. The origins of the
     /// files of their last pieces are lost.
     killed: Vec<Range<u64>>,
-}
-
-/// The versions of a file between which only pieces have changed it, by their write stamps.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-struct RefreshedFile {
-    earlier: BTreeSet<u64>,
-    /// The one that the pieces have left; `None` during a start.
-    last: Option<u64>,
 }
 
 /// What the pieces of this start, reused ones included, do with a path.
@@ -87,10 +75,6 @@ fn identify(path: &RawText) -> u64 {
     xxh3_64(&path.0)
 }
 
-fn read_write_stamp(path: &RawText) -> Option<u64> {
-    read_stat(path.as_path()).map(|stat| stamp_file(stat) & WRITE_BITS)
-}
-
 impl Writes {
     pub fn new(memory: WriteMemory) -> Self {
         Self { memory, users: HashMap::new(), changed: BTreeSet::new(), doubtful_log: None }
@@ -105,12 +89,9 @@ impl Writes {
         self.memory.logs.get(path).copied()
     }
 
-    /// Finds the logs and refreshed files that somebody else has changed since the last start. Returns such a log if its
-    /// writers also read it.
-    pub fn find_edited_log(&mut self, read: impl Fn(&Path) -> Option<Fingerprint>) -> Option<RawText> {
+    /// Notes the logs that their writers also read, and that somebody else has changed. Returns the first.
+    pub fn note_edited_logs(&mut self, read: impl Fn(&Path) -> Option<Fingerprint>) -> Option<RawText> {
         let memory = &mut self.memory;
-        memory.refreshed.retain(|path, file| file.last.is_some() && file.last == read_write_stamp(path));
-
         for path in &memory.read_logs {
             let left = memory.logs.get(path).copied().flatten().filter(|left| *left != Fingerprint::default());
             if left.is_some_and(|left| read(path.as_path()).is_some_and(|now| left.identify() != now.identify())) {
@@ -120,18 +101,8 @@ impl Writes {
         memory.edited_logs.first().cloned()
     }
 
-    /// Notes that a piece has refreshed a file that had this stamp.
-    pub fn note_refresh(&mut self, path: &RawText, stamp: u64) {
-        let file = self.memory.refreshed.entry(path.clone()).or_default();
-        file.last = None;
-        if file.earlier.len() < MAX_REFRESHES {
-            file.earlier.insert(stamp & WRITE_BITS);
-        }
-    }
-
-    /// Returns true if only the programs of the pieces have changed a file since it was in this state.
-    pub fn is_refreshed_since(&self, path: &RawText, state: Fingerprint) -> bool {
-        self.memory.refreshed.get(path).is_some_and(|file| file.earlier.contains(&(state.stamp & WRITE_BITS)))
+    pub fn refreshes(&mut self) -> &mut Refreshes {
+        &mut self.memory.refreshes
     }
 
     pub fn is_read_by_writers(&self, log: &RawText) -> bool {
@@ -267,10 +238,7 @@ impl Writes {
             }
             users.has_many_writers || users.is_used_by_reused || !is_complete
         });
-        for (path, file) in &mut memory.refreshed {
-            file.last = file.last.or_else(|| read_write_stamp(path));
-        }
-
+        memory.refreshes.settle();
         memory.killed.retain(|_| !is_complete);
         memory.read_logs.retain(|path| memory.logs.contains_key(path));
         memory.edited_logs.retain(|path| {
@@ -295,7 +263,7 @@ impl Writes {
             self.users.get(&identify(path)).is_some_and(|users| users.is_written && users.has_reused_reader)
         };
         let counts = |path: &&RawText| {
-            self.find_log(path).is_none() && !is_temporary(path) && !self.memory.refreshed.contains_key(*path)
+            self.find_log(path).is_none() && !is_temporary(path) && !self.memory.refreshes.contains(path)
         };
         let changed = self.changed.iter().filter(counts).chain(self.memory.logs.keys().filter(is_outdated));
         let changed = changed.into_iter().find(|path| !is_ignored(path)).map(|path| {

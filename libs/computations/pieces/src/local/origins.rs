@@ -75,7 +75,7 @@ pub struct FileVersion {
 impl FileVersion {
     /// Returns true if a piece has created the file, so that it holds nothing of the user's own.
     pub fn is_created(&self) -> bool {
-        self.is_created.unwrap_or(self.edited.is_empty())
+        self.is_created.unwrap_or(matches!(self.kind, VersionKind::Scratch(_)) && self.edited.is_empty())
     }
 }
 

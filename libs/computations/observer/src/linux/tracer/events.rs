@@ -9,7 +9,7 @@ use std::{
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::event::Event;
+use crate::event::{Access, Event, LOCK_ENDING};
 
 /// Most bytes that the caller has not read yet. That is about a million paths.
 const MAX_UNREAD_BYTES: u64 = 128 << 20;
@@ -38,6 +38,9 @@ impl EventWriter {
     /// Writes an event, unless it repeats an access that the caller has not read yet.
     pub fn write(&mut self, event: &Event<'_>) {
         let key = match event {
+            Event::Access { access: Access::Read, path, state: Some(state), .. } if path.ends_with(LOCK_ENDING) => {
+                Some(xxh3_64_with_seed(path, state.inode ^ (state.modified.1 as u64) << 32))
+            }
             Event::Access { access, path, state, .. } => {
                 Some(xxh3_64_with_seed(path, (*access as u64) << 1 | u64::from(state.is_some())))
             }

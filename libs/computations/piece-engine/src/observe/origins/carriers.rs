@@ -18,7 +18,7 @@ use super::{
     staleness::{Remedy, Staleness, describe_unknown_origin},
     verdicts::Verdict,
 };
-use crate::observe::{ObservedFiles, examine::Viewer, hash_quickly, uses::ReadUses};
+use crate::observe::{ObservedFiles, examine::Viewer, hash_quickly, uses::ReadUses, variables::hide_name};
 
 /// Inherited paths are stored as a set from this number on, so that no reader has to handle each of them.
 const MIN_INHERITED_SET: usize = 32;
@@ -229,15 +229,17 @@ impl CarrierReader<'_> {
         }
     }
 
-    /// Returns true if a process that builds files again has compared the time of one with those of all its changed sources.
+    /// Returns true if a program that builds files has compared the time of one with those of all its changed sources, and
+    /// has had these sources read.
     fn is_checked(&self, carrier: &Carrier, changes: &[Staleness]) -> bool {
-        let find_checker = |path| self.uses.time_checks.find_checker(&self.files.places.normalize(path));
-        let checker = find_checker(&carrier.path);
-        checker.is_some()
-            && carrier.unchanged.is_some()
-            && changes
-                .iter()
-                .all(|change| change.cause.kind != CauseKind::Tainted && find_checker(&change.source) == checker)
+        let find_check = |path: &RawText| self.uses.time_checks.find(&self.files.places.normalize(path));
+        let Some(check) = find_check(&carrier.path) else { return false };
+
+        let is_noticed = |change: &Staleness| {
+            change.cause.kind != CauseKind::Tainted
+                && find_check(&change.source).is_some_and(|source| source.process == check.process && source.is_read)
+        };
+        carrier.unchanged.is_some() && changes.iter().all(is_noticed)
     }
 
     /// Takes an earlier output of the piece for one of this execution, so that it gets a new origin.
@@ -267,7 +269,9 @@ impl CarrierReader<'_> {
         // A program that has seen the change can check its cache.
         let is_seen = |change: &&Staleness| {
             let hash = hash_quickly(&change.source);
-            let has_looked = self.seen.contains(&hash) || self.execution.known.contains(&hash);
+            let is_used = |hash| self.seen.contains(&hash) || self.execution.known.contains(&hash);
+            let is_unset = || is_used(hash_quickly(&hide_name(&change.source.to_string())));
+            let has_looked = is_used(hash) || (change.cause.kind == CauseKind::Variable && is_unset());
             change.cause.kind == CauseKind::Settings || (has_looked && change.cause.kind != CauseKind::Tainted)
         };
         let unseen = changes.iter().find(|change| !is_seen(change));

@@ -67,13 +67,16 @@ impl ObservedFiles {
         let is_made = || {
             origins.list_versions(path).iter().any(|made| made.run == viewer.run && made.file().kind.state().is_some())
         };
-        let is_unread = removal.file().kind == VersionKind::Removed;
-        removal.run == viewer.run
+        let is_of_piece = removal.run == viewer.run
             && removal.origin.piece != PieceId::JOIN.to_number()
-            && !removal.origin.has_failed
-            && (state.is_write() || is_made())
-            && (is_unread || self.places.is_in_temporary_folder(path))
-            && origins.is_listed(removal)
+            && (state.is_write() || is_made());
+        if !is_of_piece {
+            return false;
+        }
+
+        let is_unread = removal.file().kind == VersionKind::Removed;
+        self.places.is_in_temporary_folder(path)
+            || (is_unread && origins.is_listed(removal) && self.would_reuse(removal, viewer))
     }
 
     /// Returns true if a removed input is ignored: a piece that is still listed has made it, or it was packed.

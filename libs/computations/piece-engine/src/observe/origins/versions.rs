@@ -147,10 +147,8 @@ impl ObservedFiles {
             let content =
                 (file.bytes <= MAX_COMPARED_BYTES && !self.has_origin(&path, record)).then(|| data.open_extent(place));
             let content = content?.and_then(|content| hash_bytes(content, file.bytes)).ok()?;
-            Some(describe_file(
-                &path,
-                VersionKind::Output(Fingerprint { content, bytes: file.bytes, ..Fingerprint::default() }),
-            ))
+            let kind = VersionKind::Output(Fingerprint { content, bytes: file.bytes, ..Fingerprint::default() });
+            Some(FileVersion { is_created: Some(true), ..describe_file(&path, kind) })
         };
         self.add_record_origin(record, record.list_files().filter_map(describe).collect(), list_reads);
     }

@@ -43,8 +43,20 @@ pub(in crate::observe) struct TraceCaches {
     maintained: HashSet<PathBuf>,
 }
 
+fn has_private_mode(about: &fs::Metadata) -> bool {
+    about.permissions().mode() & 0o777 == PRIVATE_MODE && !*ARE_ALL_PRIVATE
+}
+
 fn is_private(folder: &Path) -> bool {
-    fs::metadata(folder).is_ok_and(|about| about.permissions().mode() & 0o777 == PRIVATE_MODE) && !*ARE_ALL_PRIVATE
+    fs::metadata(folder).is_ok_and(|about| has_private_mode(&about))
+}
+
+/// Returns true if a folder has nothing but private folders and links. Otherwise the user may keep files in it.
+fn has_only_private_folders(folder: &Path) -> bool {
+    let is_foreign = |entry: fs::DirEntry| {
+        entry.metadata().is_ok_and(|about| !about.is_symlink() && !(about.is_dir() && has_private_mode(&about)))
+    };
+    fs::read_dir(folder).is_ok_and(|entries| !entries.flatten().any(is_foreign))
 }
 
 impl TraceCaches {
@@ -56,15 +68,17 @@ impl TraceCaches {
             if let Some(top) = used.path.parent()
                 && top.parent().is_some_and(|folder| places.is_temporary_folder(folder))
                 && !places.contains_working_folder(top)
+                && !caches.maintained.contains(top)
                 && is_private(top)
-                && (is_private(&used.path) || !used.path.exists())
+                && is_private(&used.path)
+                && has_only_private_folders(top)
             {
                 caches.tops.insert(top.into(), Some(top.to_owned()));
                 caches.maintained.insert(top.to_owned());
             }
         }
 
-        for used in uses.iter().filter(|used| used.writer.is_some() || used.has_any(&[Access::Lock])) {
+        for used in uses.iter().filter(|used| used.has_any(&[Access::Write])) {
             if !used.path.ends_with(CACHE_TAG) {
                 let top = used.path.parent().and_then(|folder| caches.find_top(folder, places));
                 caches.maintained.extend(top);

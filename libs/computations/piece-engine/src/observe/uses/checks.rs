@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use observer::{FileKind, FileUse};
+use pieces::RawText;
 
 use crate::observe::{hash_quickly, places::Places};
 
@@ -10,7 +11,15 @@ use crate::observe::{hash_quickly, places::Places};
 #[derive(Default)]
 pub(in crate::observe) struct TimeChecks {
     /// By a hash of the path, as records have it.
-    checkers: HashMap<u64, i32>,
+    checks: HashMap<u64, TimeCheck>,
+}
+
+#[derive(Clone, Copy)]
+pub(in crate::observe) struct TimeCheck {
+    /// The process that has compared the time.
+    pub process: i32,
+    /// True if another process has opened the file.
+    pub is_read: bool,
 }
 
 impl TimeChecks {
@@ -27,17 +36,18 @@ impl TimeChecks {
         }
 
         // A file that the process reads itself is a script or a setting, whose time it hardly compares.
-        let mut checkers = HashMap::new();
+        let mut checks = HashMap::new();
         for used in uses.iter().filter(|used| used.inspector != used.reader) {
             if let Some(process) = used.inspector.filter(|process| builders.contains(process)) {
-                checkers.insert(hash_quickly(&places.shorten(&used.path)), process);
+                let check = TimeCheck { process, is_read: used.reader.is_some() };
+                checks.insert(hash_quickly(&places.shorten(&used.path)), check);
             }
         }
-        Self { checkers }
+        Self { checks }
     }
 
-    /// Returns the process that has compared the time of a file, with a normalized path.
-    pub fn find_checker(&self, path: &pieces::RawText) -> Option<i32> {
-        self.checkers.get(&hash_quickly(path)).copied()
+    /// Takes a normalized path.
+    pub fn find(&self, path: &RawText) -> Option<TimeCheck> {
+        self.checks.get(&hash_quickly(path)).copied()
     }
 }

@@ -34,13 +34,16 @@ impl UseReader<'_, '_> {
                 self.named.contains(path) && !places.is_temporary_folder(path) && !places.contains_working_folder(path)
             })
         };
-        if let (Some(before), Some(after)) = (used.before, after)
-            && class == PathClass::Plain
-            && is_refreshed(used, &name, neighbors)
-            && !self.named.contains(&used.path)
+        if class == PathClass::Plain
+            && let Some(after) = after
+            && let Some([replaced, left]) = self.find_refresh(used, &name, neighbors)
         {
-            writes.lock().note_refresh(&name, stamp_file(before));
-            let state = self.files.states.read(&used.path, after, None, MAX_COMPARED_BYTES);
+            writes.lock().refreshes().add(&name, stamp_file(replaced), stamp_file(left));
+            let state = if after.has_same_content(left) {
+                self.files.states.read(&used.path, after, None, MAX_COMPARED_BYTES)
+            } else {
+                describe_stamp(left)
+            };
             return self.add(name, PathState::Read(state));
         }
 
@@ -74,6 +77,15 @@ impl UseReader<'_, '_> {
         if scratch.is_none() && is_sqlite_log(&name) {
             self.add(name, PathState::Missing);
         }
+    }
+
+    /// Recognizes that a program has updated a file in its hidden folder by renaming the file's lock to it, as programs do
+    /// with their indexes even when they only read. Returns the version that it has replaced, and the one that it has left.
+    fn find_refresh(&self, used: &FileUse, name: &RawText, neighbors: &Neighbors<'_>) -> Option<[FileStat; 2]> {
+        let replaced = **used.replaced.as_ref()?;
+        let left = *neighbors.renamed_locks.get(used.path.as_os_str().as_encoded_bytes())?;
+        let is_index = used.reads_earlier && is_in_hidden_folder(name) && !self.named.contains(&used.path);
+        is_index.then_some([replaced, left])
     }
 
     fn add_shared_use(&mut self, used: &FileUse, name: &RawText, after: Option<FileStat>) {
@@ -209,15 +221,6 @@ impl UseReader<'_, '_> {
         let real = fs::canonicalize(&used.path).ok();
         open.flatten().any(|file| fs::read_link(file.path()).ok() == real)
     }
-}
-
-/// Returns true if a program has updated a file in its hidden folder by renaming the file's lock to it. Programs do
-/// that with their indexes even when they only read.
-fn is_refreshed(used: &FileUse, name: &RawText, neighbors: &Neighbors<'_>) -> bool {
-    used.reads_earlier
-        && used.has_any(&[Access::Replace])
-        && is_in_hidden_folder(name)
-        && neighbors.written.get(&*used.path.with_added_extension("lock")).is_some_and(Option::is_none)
 }
 
 /// Returns true if a path that was opened for writing has changed. SQLite opens a database so even to read it.

@@ -81,8 +81,11 @@ impl Word<'_> {
         let is_expanded = self.follows_any(&["$", "${", "${#", "${!"])
             || (self.follows_any(&["$("]) && self.precedes_any(&[")", ":"]));
         let is_looked_up = is_member || (is_near_reader && self.is_quoted());
+        // A further argument is a default.
+        let is_key =
+            is_member || (is_looked_up && !self.before[..self.before.len() - 1].trim_ascii_end().ends_with(b","));
 
-        if self.is_upper_case() && (is_looked_up || has_default || self.precedes_any(&["?="])) {
+        if self.is_upper_case() && (is_key || has_default || self.precedes_any(&["?="])) {
             return Some(Evidence::Certain);
         }
 

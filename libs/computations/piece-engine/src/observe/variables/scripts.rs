@@ -1,14 +1,14 @@
-//! Tells the user's own scripts from data and from installed software.
+//! Distinguishes the user's own scripts from data and from installed software.
 
 use std::{fs::File, io::Read as _, path::Path};
 
 use crate::observe::places::Places;
 
 /// Extensions of files that a program may run without a separate build, in lower case.
-const EXTENSIONS: [&str; 37] = [
+const EXTENSIONS: [&str; 41] = [
     "awk", "bash", "bats", "cjs", "clj", "cmake", "env", "exs", "fish", "go", "groovy", "ipynb", "java", "jl", "jq",
-    "js", "ksh", "kts", "lua", "m", "mjs", "mk", "mts", "nf", "php", "pl", "pm", "ps1", "py", "qmd", "r", "rb", "rmd",
-    "sh", "smk", "ts", "zsh",
+    "js", "ksh", "kts", "lua", "m", "mak", "mjs", "mk", "mts", "nf", "pbs", "php", "pl", "pm", "ps1", "py", "qmd", "r",
+    "rb", "rmd", "sbatch", "sh", "slurm", "smk", "ts", "zsh",
 ];
 /// Ends of the names of scripts without an extension, in lower case.
 const NAME_ENDINGS: [&str; 5] = ["makefile", "rakefile", "snakefile", "justfile", ".rprofile"];
@@ -31,9 +31,17 @@ const INSTALLED_FOLDERS: [&str; 16] = [
     "/usr/sbin",
     "/usr/share",
 ];
-/// Parts of the paths of installed packages, wherever they are.
-const PACKAGE_PARTS: [&str; 7] =
-    ["/site-packages/", "/dist-packages/", "/node_modules/", "/lib/python3.", "/lib/R/", "/lib/perl5/", "/lib/ruby/"];
+/// Parts of the paths of installed packages, wherever they are. The last is Marea's own, which may be in `PYTHONPATH`.
+const PACKAGE_PARTS: [&str; 8] = [
+    "/site-packages/",
+    "/dist-packages/",
+    "/node_modules/",
+    "/lib/python3.",
+    "/lib/R/",
+    "/lib/perl5/",
+    "/lib/ruby/",
+    "/marea/_",
+];
 /// Entries at the top of a virtual environment.
 const ENVIRONMENT_MARKS: [&str; 2] = ["pyvenv.cfg", "conda-meta"];
 /// Only the beginning of a longer script is searched.

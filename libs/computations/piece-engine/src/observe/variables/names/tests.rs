@@ -50,7 +50,7 @@ fn other_words_name_no_variable() {
 
 #[test]
 fn a_lookup_or_a_default_shows_that_a_variable_comes_from_outside() {
-    let names = find_names(b"out=$OUT; : ${A:-1} $A\nB ?= 2\nos.getenv('C')\nlevel = 'INFO'");
+    let names = find_names(b"out=$OUT; : ${A:-1} $A\nB ?= 2\nos.getenv('C', 'DEFAULT')\nlevel = 'INFO'");
     let certain = names.into_iter().filter(|(_, evidence)| *evidence == Evidence::Certain).map(|(name, _)| name);
     assert_eq!(Vec::from_iter(certain), ["A", "B", "C"]);
 }

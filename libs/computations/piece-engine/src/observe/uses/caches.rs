@@ -53,10 +53,9 @@ fn is_private(folder: &Path) -> bool {
 
 /// Returns true if a folder has nothing but private folders and links. Otherwise the user may keep files in it.
 fn has_only_private_folders(folder: &Path) -> bool {
-    let is_foreign = |entry: fs::DirEntry| {
-        entry.metadata().is_ok_and(|about| !about.is_symlink() && !(about.is_dir() && has_private_mode(&about)))
-    };
-    fs::read_dir(folder).is_ok_and(|entries| !entries.flatten().any(is_foreign))
+    let Ok(entries) = fs::read_dir(folder) else { return false };
+    let mut attributes = entries.flatten().filter_map(|entry| entry.metadata().ok());
+    attributes.all(|about| about.is_symlink() || (about.is_dir() && has_private_mode(&about)))
 }
 
 impl TraceCaches {

@@ -14,6 +14,15 @@ pub fn format_seconds(seconds: f64) -> String {
     }
 }
 
+/// Returns the first items of a list that has `total` of them: `a, b and 3 more`.
+pub fn format_examples(examples: impl Iterator<Item = impl ToString>, total: usize) -> String {
+    let examples = Vec::from_iter(examples.map(|example| example.to_string()));
+    match total.saturating_sub(examples.len()) {
+        0 => examples.join(", "),
+        more => format!("{} and {more} more", examples.join(", ")),
+    }
+}
+
 /// Returns a time in milliseconds since 1970 as `2026-03-01 14:05:09`, in UTC.
 pub fn format_time(millis: u64) -> String {
     jiff::Timestamp::from_millisecond(millis as i64).unwrap_or_default().strftime("%Y-%m-%d %H:%M:%S").to_string()

@@ -233,12 +233,10 @@ impl Places {
         self.normalize(path).as_path().is_relative()
     }
 
-    /// Returns the folder with a `CACHEDIR.TAG` that an absolute folder is, or is in.
-    pub fn find_tagged_cache<'p>(&self, folder: &'p Path) -> Option<&'p Path> {
-        folder
-            .ancestors()
-            .take_while(|folder| !self.contains_working_folder(folder))
-            .find(|folder| has_cache_tag(folder))
+    /// Returns true for a path of records that is a folder with a `CACHEDIR.TAG`, or is in one.
+    fn is_in_tagged_cache(&self, path: &RawText) -> bool {
+        let absolute = self.locate(path.as_path());
+        absolute.ancestors().take_while(|folder| !self.contains_working_folder(folder)).any(has_cache_tag)
     }
 
     /// Returns true for a cache that is hardly made from the input of the piece that happened to write it: compiled code,
@@ -246,7 +244,7 @@ impl Places {
     pub fn is_tool_cache(&self, path: &RawText) -> bool {
         !self.is_in_working_folder(path)
             || path.as_path().parent().is_some_and(|folder| folder.ends_with("__pycache__"))
-            || self.find_tagged_cache(&self.locate(path.as_path())).is_some()
+            || self.is_in_tagged_cache(path)
     }
 
     /// Returns a text without the working folder.

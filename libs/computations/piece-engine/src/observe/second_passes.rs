@@ -1,6 +1,6 @@
 //! Names the reused pieces that have written a file which they had first looked for, and would read in a second pass.
 
-use pieces::{Piece, RawText};
+use pieces::{Piece, RawText, format::format_examples};
 
 /// Maximum number of files that the note names.
 const MAX_NAMED_FILES: usize = 5;
@@ -29,13 +29,9 @@ impl SecondPasses {
             return None;
         }
 
-        let files = Vec::from_iter(self.examples.iter().map(|(path, writer)| format!("{path}{writer}"))).join(", ");
-        let more = match self.count - self.examples.len() {
-            0 => String::new(),
-            count => format!(" and {count} more"),
-        };
+        let files = format_examples(self.examples.iter().map(|(path, writer)| format!("{path}{writer}")), self.count);
         Some(format!(
-            "reused pieces had looked for files before they wrote them: {files}{more}; that matters only if their \
+            "reused pieces had looked for files before they wrote them: {files}; that matters only if their \
              program needs a second pass, as LaTeX does: then use --again"
         ))
     }

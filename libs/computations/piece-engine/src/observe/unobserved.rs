@@ -5,7 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use pieces::{RawText, Record, Start, format::format_count, template::names::remove_dots};
+use pieces::{
+    RawText, Record, Start,
+    format::{format_count, format_examples},
+    template::names::remove_dots,
+};
 use walkdir::WalkDir;
 
 use super::places::is_incidental_entry;
@@ -63,14 +67,13 @@ impl UnobservedResults {
         let results = format_count(self.count, "reused result");
         let opening =
             format!("for {results}, Marea has not observed all files, and follows those that the command names");
-        let more = changed.len().checked_sub(MAX_NAMED_FILES).filter(|more| *more > 0);
-        let more = more.map(|more| format!(" and {more} more")).unwrap_or_default();
-        Some(match &changed[..changed.len().min(MAX_NAMED_FILES)] {
-            [] => opening,
-            named => format!(
-                "{opening}; these other files have changed since: {}{more}; if the pieces read them, name them with --input, or use --again",
-                named.join(", ")
-            ),
-        })
+        if changed.is_empty() {
+            return Some(opening);
+        }
+
+        let named = format_examples(changed.iter().take(MAX_NAMED_FILES), changed.len());
+        Some(format!(
+            "{opening}; these other files have changed since: {named}; if the pieces read them, name them with --input, or use --again"
+        ))
     }
 }

@@ -40,7 +40,7 @@ const MAX_UNSET_NAMES: usize = 1_000;
 /// Maximum number of scripts whose names are remembered. All are forgotten then.
 const MAX_REMEMBERED: usize = 10_000;
 
-/// What the options and the command of a run say about its variables.
+/// The variables that a run treats specially, because of its options or its command.
 #[derive(Default)]
 pub(crate) struct VariableRules {
     /// Variables that Marea sets, or that are part of the signature.
@@ -57,12 +57,18 @@ pub(crate) struct NamedVariable {
     pub hash: u64,
     /// False if the name may mean something else.
     pub is_certain: bool,
+    /// Its name as records have it.
+    recorded_name: RawText,
 }
 
 impl NamedVariable {
+    fn new(name: &str, hash: u64, evidence: Evidence) -> Self {
+        let recorded_name = if hash == 0 { hide_name(name) } else { name.into() };
+        Self { name: name.to_owned(), hash, is_certain: evidence == Evidence::Certain, recorded_name }
+    }
+
     pub(super) fn to_observed(&self) -> ObservedPath {
-        let name = if self.hash == 0 { hide_name(&self.name) } else { self.name.as_str().into() };
-        ObservedPath(name, PathState::Variable(self.hash))
+        ObservedPath(self.recorded_name.clone(), PathState::Variable(self.hash))
     }
 }
 
@@ -125,6 +131,11 @@ impl ObservedFiles {
         }
     }
 
+    /// Returns true if the name of a file or a command shows that it is a script. Takes an absolute path.
+    fn is_known_script(&self, path: &Path) -> bool {
+        has_script_name(path) || self.variables.scripts.read().contains(path)
+    }
+
     /// Compares a recorded variable with the environment. Returns its change, and its hash now.
     pub(super) fn examine_variable(&self, recorded: &RawText, hash: u64) -> Option<(Cause, u64)> {
         let name = if is_hidden_name(recorded) {
@@ -182,7 +193,7 @@ impl ObservedFiles {
         if stat.kind != FileKind::File || has_installed_path(path, &self.places) {
             return None;
         }
-        let is_script = has_script_name(path) || self.variables.scripts.read().contains(path);
+        let is_script = self.is_known_script(path);
         if !is_script && !is_run && path.extension().is_some() {
             return None;
         }
@@ -207,9 +218,7 @@ impl ObservedFiles {
     pub(crate) fn list_file_variables<'p>(&self, paths: impl Iterator<Item = &'p Path>) -> BTreeSet<NamedVariable> {
         let mut variables = BTreeSet::new();
         for path in paths.map(|path| self.places.locate(path)) {
-            let may_be_script =
-                has_script_name(&path) || path.extension().is_none() || self.variables.scripts.read().contains(&path);
-            if may_be_script
+            if (self.is_known_script(&path) || path.extension().is_none())
                 && self.places.classify(&path) == PathClass::Plain
                 && let Some(found) = read_stat(&path).and_then(|stat| self.list_script_variables(&path, stat, false))
             {
@@ -274,7 +283,7 @@ impl ObservedFiles {
         for (name, evidence) in names.into_iter().filter(|(name, _)| !self.is_exempt(name)) {
             let is_secret = self.variables.rules.secrets.contains(name) && !is_lookup_variable(name);
             let hash = if is_secret { SECRET } else { self.lookups.hash_variable(name, &self.places) };
-            variables.push(NamedVariable { name: name.to_owned(), hash, is_certain: evidence == Evidence::Certain });
+            variables.push(NamedVariable::new(name, hash, evidence));
         }
 
         variables.sort_by_key(|variable| (variable.hash == 0, !variable.is_certain));

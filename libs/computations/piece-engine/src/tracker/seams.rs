@@ -38,13 +38,13 @@ impl Seams {
     }
 
     pub fn list_warnings(self) -> impl Iterator<Item = String> {
-        let glued =
-            self.unended.filter(|(index, _)| *index < self.last_output && !self.has_binary).map(|(_, label)| {
-                format!(
-                    "warning: the output of the piece `{label}` does not end with a line break, so the next output \
+        let unended = self.unended.filter(|(index, _)| *index < self.last_output && !self.has_binary);
+        let glued = unended.map(|(_, label)| {
+            format!(
+                "warning: the output of the piece `{label}` does not end with a line break, so the next output \
                  continues its last line; print one, or for tables with a heading, add --output-heading"
-                )
-            });
+            )
+        });
         let headings = self.heading.zip(self.other_heading).map(|((_, one), other)| {
             let [(_, first), (_, second)] = if one < other { [one, other] } else { [other, one] };
             format!(

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 
 use pieces::{
     Change, ListedPiece, PieceId, Record, Usage, VariableHashes,
+    format::format_examples,
     plan::{Cause, CauseKind, VariableCheck},
 };
 
@@ -52,13 +53,9 @@ impl StartFiles<'_> {
 
     pub(super) fn describe_unknown_variables(&self) -> Option<String> {
         let names = self.unknown_variables.lock();
-        let shown = Vec::from_iter(names.iter().take(MAX_NAMED_VARIABLES).map(String::as_str)).join(", ");
-        let more = match names.len().saturating_sub(MAX_NAMED_VARIABLES) {
-            0 => String::new(),
-            count => format!(" and {count} more"),
-        };
+        let shown = format_examples(names.iter().take(MAX_NAMED_VARIABLES), names.len());
         (!names.is_empty()).then(|| {
-            format!("an earlier version of Marea has stored reused results without the variables that their scripts name: {shown}{more}; if they had other values then, use --again")
+            format!("an earlier version of Marea has stored reused results without the variables that their scripts name: {shown}; if they had other values then, use --again")
         })
     }
 

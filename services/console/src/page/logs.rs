@@ -7,7 +7,7 @@ use task_model::TaskStatus;
 use super::{
     frame::{Frame, NavigationItem},
     message::render_message,
-    objects::has_pods,
+    topology::has_pods,
 };
 
 /// Seconds after which the page reloads without script.
@@ -39,7 +39,7 @@ pub fn logs(task: &TaskStatus, part: &LogPart, signed_in: Option<&str>) -> Marku
 }
 
 fn render_choice(task: &TaskStatus, chosen: &str) -> Markup {
-    let objects = task.objects.iter().map(|status| &status.object).filter(|object| has_pods(object));
+    let objects = task.objects.iter().map(|status| &status.object).filter(|object| has_pods(&object.kind));
     let names: Vec<_> = objects.map(ToString::to_string).collect();
     html! {
         form.row method="get" {

@@ -8,14 +8,13 @@ use std::{
 use jiff::Timestamp;
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use schema::kinds::{Kind, PodMode};
-use task_model::{Health, ObjectRef, TaskStatus};
+use task_model::{Health, TaskStatus};
 
 use super::{
     format_count,
     health::health_badge,
     object_tree::{TreeNode, retain_branches},
-    topology::ObjectKey,
+    topology::{ObjectKey, has_pods},
     tree_view::TreeView,
 };
 
@@ -47,14 +46,9 @@ impl ObjectChoice {
     }
 }
 
-/// Returns true if an object may have pods.
-pub(super) fn has_pods(object: &ObjectRef) -> bool {
-    Kind::named(&object.kind).pods() != PodMode::None
-}
-
 /// Returns true if the page of a task lists pods. Those of a large task would take too long to read.
 pub fn lists_pods(task: &TaskStatus) -> bool {
-    task.objects.len() <= MAX_OBJECTS_WITH_PODS && task.objects.iter().any(|status| has_pods(&status.object))
+    task.objects.len() <= MAX_OBJECTS_WITH_PODS && task.objects.iter().any(|status| has_pods(&status.object.kind))
 }
 
 /// Renders the section.

@@ -15,7 +15,7 @@ use super::{
     health::health_badge,
     message::{render_code, render_message},
     object_tree::build_trees,
-    objects::{ObjectChoice, has_pods, render_objects},
+    objects::{ObjectChoice, render_objects},
     reason::render_reason,
     render_problems, render_task_state,
     result::{ResultPreview, render_result},
@@ -25,6 +25,7 @@ use super::{
     run_form::{self, command::COMMAND_PATH, runs_computation},
     timeline::render_timeline,
     topology::Topology,
+    topology::has_pods,
 };
 use crate::time::{format_exact, render_age, render_time_left};
 
@@ -79,7 +80,7 @@ fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Markup {
     html! {
         nav.actions aria-label="This task" data-key="actions" {
             a.button href=(path("manifests")) data-key="manifests" { "Manifests" }
-            @if task.objects.iter().any(|status| has_pods(&status.object)) {
+            @if task.objects.iter().any(|status| has_pods(&status.object.kind)) {
                 a.button href=(path("logs")) data-key="logs" { "Logs" }
             }
             @if runs_computation(task) {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use manifests::rollouts::{RolloutStrategy, find_checked_workload, is_check, read_strategy, selects_workload};
+use schema::kinds::{Kind, PodMode};
 use serde_json::Value;
 use task_model::{ObjectRef, Rendered, Revision, TaskStatus};
 
@@ -48,6 +49,11 @@ impl ObjectKey {
     pub(super) fn is_route(&self) -> bool {
         self.kind == "Ingress" || ROUTE_KINDS.contains(&self.kind.as_str())
     }
+}
+
+/// Returns true if objects of a kind may have pods.
+pub(super) fn has_pods(kind: &str) -> bool {
+    Kind::named(kind).pods() != PodMode::None
 }
 
 /// Connections between the objects of a revision.

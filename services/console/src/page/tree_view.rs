@@ -4,7 +4,6 @@ use jiff::Timestamp;
 use manifests::rollouts::RolloutStrategy;
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use schema::kinds::{Kind, PodMode};
 use task_model::{Health, PodFailure, TaskId};
 
 use super::{
@@ -13,7 +12,7 @@ use super::{
     health::{health_badge, health_tone},
     message::render_message,
     object_tree::TreeNode,
-    topology::ObjectKey,
+    topology::{ObjectKey, has_pods},
 };
 use crate::time::render_age;
 
@@ -114,19 +113,15 @@ impl TreeView {
     }
 }
 
-fn runs_pods(key: &ObjectKey) -> bool {
-    Kind::named(&key.kind).pods() != PodMode::None
-}
-
 /// Returns true if the API serves logs for a node. It does not for the Job of a CronJob.
 fn has_log(node: &TreeNode) -> bool {
-    node.key.kind == "Pod" || (node.is_applied && runs_pods(&node.key))
+    node.key.kind == "Pod" || (node.is_applied && has_pods(&node.key.kind))
 }
 
 fn is_supporting(tree: &TreeNode) -> bool {
     let gets_requests = tree.key.is_route() || tree.key.kind == "Service";
 
-    tree.children.is_empty() && tree.health == Some(Health::Healthy) && !gets_requests && !runs_pods(&tree.key)
+    tree.children.is_empty() && tree.health == Some(Health::Healthy) && !gets_requests && !has_pods(&tree.key.kind)
 }
 
 fn has_pod_with_reason(node: &TreeNode, reason: &str) -> bool {

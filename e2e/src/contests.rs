@@ -88,11 +88,16 @@ pub async fn check_audience(user: &User) {
 
 /// Casts ballots faster than tally counts them, until the HorizontalPodAutoscaler has added a pod.
 pub async fn check_autoscaler(user: &User) {
+    // Without a limit, tally keeps up with one sender on a fast processor.
+    user.kubectl("set resources deployment tally --limits cpu=300m").await;
+    user.kubectl("rollout status deployment/tally --timeout 6m").await;
+
     let count_pods = async || {
         let ready = user.kubectl("get deployment tally -o jsonpath={.status.readyReplicas}").await;
         ready.parse::<u32>().unwrap_or(0)
     };
     assert_eq!(count_pods().await, 1);
+
     let before = count_ballots(user, "bands").await;
     let began = Instant::now();
     let mut sent = 0;
@@ -106,6 +111,7 @@ pub async fn check_autoscaler(user: &User) {
         }
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
+
     assert_says(&user.kubectl("describe hpa tally").await, "reason: external metric marea_queue_depth");
     println!("tally has {} pods after {} s", count_pods().await, began.elapsed().as_secs());
     assert_eq!(count_ballots(user, "bands").await - before, sent as u64);

@@ -6,6 +6,7 @@
 //! when a request names it.
 
 mod accepted_counts;
+mod beats;
 mod contest;
 mod folder;
 mod gates;
@@ -35,7 +36,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::group_commit::{BatchNumbers, GroupCommit, Lane};
+use crate::group_commit::{BatchNumbers, GroupCommit};
 pub use contest::ActiveContest;
 use folder::{ContestFolder, FolderContents};
 use gates::GateReads;
@@ -55,10 +56,6 @@ const MAX_CATALOG_AGE: Duration = Duration::from_millis(1_250);
 const CONCURRENT_CALLS: usize = 64;
 /// `draw_key` in `k8s/overlays/single`.
 const PUBLIC_DRAW_KEY: &str = "single-cluster";
-/// Time without ballots after which a beat reports the last confirmed batch.
-const BEAT_PAUSE: Duration = Duration::from_secs(1);
-/// Timeout for the last beats at shutdown.
-const LAST_BEATS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Contests by name.
 type ContestsByName = HashMap<String, Arc<ActiveContest>>;
@@ -246,24 +243,6 @@ impl ActiveContests {
         let refreshes = Periodic::every("contests", REFRESH_INTERVAL).woken_by(&self.refresh_due);
         // A refresh reports its problems itself, and must not slow down for them.
         refreshes.run(shutdown, || self.refresh_with_catalog(MAX_CATALOG_AGE).map(Ok::<_, Infallible>)).await;
-    }
-
-    /// Runs separately, because beats must not wait for the store.
-    async fn beat_regularly(&self, shutdown: &CancellationToken) {
-        while shutdown.run_until_cancelled(tokio::time::sleep(REFRESH_INTERVAL)).await.is_some() {
-            self.publish_beats();
-
-            for contest in self.contests.load().values() {
-                // Logs a scheduled change even if no request notices it.
-                contest.current_state();
-                contest.ballot_limit.forget_idle_keys();
-                contest.identity_limit.forget_idle_keys();
-                contest.voter_limit.forget_idle_keys();
-            }
-
-            let unconfirmed = self.batch_numbers.lock().values().map(|numbers| numbers.count_unconfirmed()).sum();
-            self.commit.meters.set_gauges(&self.commit.backpressure, unconfirmed);
-        }
     }
 
     /// Reads changed files, stores their definitions and puts them in force. Marks contests without a file as
@@ -512,27 +491,5 @@ impl ActiveContests {
         #[expect(clippy::cast_precision_loss, reason = "a folder has few files")]
         metrics::gauge!("ingest_contest_errors").set(problems.len() as f64);
         *last = problems;
-    }
-
-    /// Returns one lane per contest, which sends its beats.
-    fn first_lanes(&self) -> Vec<Arc<Lane>> {
-        let contests = self.contests.load_full();
-        let removed = self.removed.lock();
-        contests.values().chain(removed.values()).filter_map(|contest| contest.lanes.first().cloned()).collect()
-    }
-
-    fn publish_beats(&self) {
-        for lane in self.first_lanes() {
-            self.commit.spawn_tracked(async move { lane.publish_beat(BEAT_PAUSE, false).await });
-        }
-    }
-
-    /// Announces for every contest that this process will send no more batches.
-    pub async fn publish_last_beats(&self) {
-        let lanes = self.first_lanes();
-        let beats = futures::future::join_all(lanes.iter().map(|lane| lane.publish_beat(BEAT_PAUSE, true)));
-        if tokio::time::timeout(LAST_BEATS_TIMEOUT, beats).await.is_err() {
-            tracing::warn!("last beats not confirmed; the audit settles only after the queues are empty");
-        }
     }
 }

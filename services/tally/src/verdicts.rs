@@ -50,23 +50,20 @@ impl VerdictReader {
         Ok(Some(self.counter_cache.read_counts(&log_name).await?.counts))
     }
 
-    /// Returns true if a ballot of a contest without corrections is known to be struck. A whole hall may ask at once.
-    pub(crate) async fn is_struck(&self, contest: &CurrentContest, row: &LoggedBallot) -> bool {
+    /// Returns true if a ballot of a contest without corrections is struck. A whole hall may ask at once.
+    pub(crate) async fn is_struck(&self, contest: &CurrentContest, row: &LoggedBallot) -> Result<bool, StoreError> {
         let log_name = contest.log_name();
         if self.without_rulings.lock().get(&log_name).is_some_and(|at| at.elapsed() < MAX_ANSWER_AGE) {
-            return false;
+            return Ok(false);
         }
 
         let asked = Instant::now();
-        let counts = self.read_counts(contest).await.unwrap_or_else(|error| {
-            tracing::debug!(%error, contest = log_name, "could not find out whether a ballot is struck");
-            None
-        });
-        if counts.is_none() {
+        let Some(counts) = self.read_counts(contest).await? else {
             self.without_rulings.lock().insert(log_name, asked);
-        }
+            return Ok(false);
+        };
 
-        counts.is_some_and(|counts| counts.is_struck(&name_logged_ballot(row)))
+        Ok(counts.is_struck(&name_logged_ballot(row)))
     }
 }
 

@@ -66,8 +66,11 @@ pub async fn show_receipt(
     if !definition.voters.corrections {
         let found = tally.0.stores.ballots.find_decided(&contest.log_name(), &receipt.ballot_id()).await;
         return Ok(match found.ok().flatten() {
-            Some(row) if row.counted && tally.0.verdicts.is_struck(&contest, &row).await => show(Outcome::Struck, &[]),
-            Some(row) if row.counted => show(Outcome::Counted, &order_values(definition, &row)),
+            Some(row) if row.counted => match tally.0.verdicts.is_struck(&contest, &row).await {
+                Ok(true) => show(Outcome::Struck, &[]),
+                Ok(false) => show(Outcome::Counted, &order_values(definition, &row)),
+                Err(_) => show(Outcome::Undecided(link), &[]),
+            },
             Some(_) => show(Outcome::AlreadyVoted, &[]),
             None => show(Outcome::Undecided(link), &[]),
         });

@@ -122,6 +122,7 @@ impl BallotLog for FlakyLog {
     }
 
     async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
+        self.check_call("has_keys", contest)?;
         self.inner.has_keys(contest, tally).await
     }
 

@@ -1,14 +1,18 @@
 //! Strikes in a contest without a jury.
 
+use audience::Receipt;
 use contests::{
     Ballot, Definition, FieldValue, Standings, batch::append_single_ballot, gate::ContestState,
     standings::StandingsStatus, strike::StrikeCommand,
 };
+use reqwest::StatusCode;
 use tally::{CountError, DeliveredBatch};
 use uuid::Uuid;
 
 use crate::{
+    flaky_log::FlakyLog,
     harness::{Harness, expect_counted},
+    http::Served,
     on_both,
 };
 
@@ -105,4 +109,26 @@ async fn the_next_best_value_replaces_a_struck_one(mut harness: Harness) {
         harness.count_later(|| harness.batch_of_strike(&strike_ballot(id, false))).await;
         assert_eq!(harness.describe("best").await, expected);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_receipt_of_a_struck_ballot_waits_while_the_strikes_cannot_be_read() {
+    let harness = Harness::embedded("audience: {}").await;
+    let log = FlakyLog::new(harness.stores.ballots.clone());
+    let served = Served::new(harness.with_log(log.clone())).await;
+    let harness = &served.harness;
+
+    let secret = "ab".repeat(16);
+    let id = Receipt::parse(&secret).expect("a receipt").ballot_id();
+    harness.count_later(|| harness.batch(&[(&id, "a", None)])).await;
+    harness.count_later(|| harness.batch_of_strike(&strike_ballot(&id, false))).await;
+    let url = format!("{}/voted/{}/{secret}", served.url, harness.contest.name);
+
+    log.refuse_calls("has_keys", "");
+    let undecided = served.http.get(&url).send().await.expect("an answer");
+    assert_eq!(undecided.status(), StatusCode::ACCEPTED);
+
+    log.answer_again();
+    let page = served.http.get(&url).send().await.expect("an answer").text().await.expect("a page");
+    assert!(page.contains("<h1>Not counted</h1>"), "{page}");
 }

@@ -1,4 +1,4 @@
-use clap::Parser;
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 
 use super::*;
 
@@ -8,7 +8,11 @@ fn up(arguments: &[&str]) -> UpOptions {
         #[command(flatten)]
         options: UpOptions,
     }
-    Cli::try_parse_from([&["up"], arguments].concat()).expect("arguments").options
+
+    // The developer's own variables must not reach the options.
+    let parser = Cli::command().mut_args(|option| option.env(None));
+    let matches = parser.try_get_matches_from([&["up"], arguments].concat()).expect("arguments");
+    Cli::from_arg_matches(&matches).expect("options").options
 }
 
 fn read_with(arguments: &[&str], variables: &[(&str, &str)]) -> Result<Settings, String> {

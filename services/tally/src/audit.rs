@@ -32,6 +32,7 @@ pub use self::timed_audit::TimedAudit;
 use self::{
     counts::{compare_counts, list_unstored_counts},
     pace::BatchPace,
+    timed_audit::CALM_AUDIT_PAUSE,
 };
 use crate::{
     StoreError,
@@ -42,11 +43,6 @@ use crate::{
 
 /// Minimum time between two audits for standings.
 const AUDIT_PAUSE: Duration = Duration::from_secs(1);
-/// Minimum time between two audits for standings while the last one still matches them. Does not apply to a contest that
-/// is about to become final. Each costs a list.
-const CALM_AUDIT_PAUSE: Duration = Duration::from_secs(7);
-/// The same while batches keep arriving. Such an audit cannot match the standings, and involves every process.
-const BUSY_AUDIT_PAUSE: Duration = Duration::from_secs(30);
 /// Pause after an audit for standings, as a multiple of the audit's duration. A process's first audit of a contest
 /// takes longest, because it reads the whole ledger. The next audits read only new entries.
 const PAUSE_FACTOR: u32 = 5;

@@ -1,4 +1,5 @@
 //! Sends beats, which report the last confirmed batch of each contest, so that audits can settle without new ballots.
+//! The same timer frees idle rate limits and updates the gauges.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,4 +1,4 @@
-//! The result of one audit, and the rules for what it still proves later. Does no I/O.
+//! The result of one audit. Decides without I/O whether it makes a contest final, and whether it can be reused.
 
 use std::time::{Duration, Instant};
 
@@ -6,9 +6,13 @@ use contest_records::AcceptedBallots;
 use contests::{Audit, audit::AcceptedCount};
 use jiff::{SignedDuration, Timestamp};
 
-use super::{BUSY_AUDIT_PAUSE, CALM_AUDIT_PAUSE};
 use crate::contest_close::ContestClose;
 
+/// Minimum time between two audits for standings while the last one still matches them. Does not apply to a contest that
+/// is about to become final. Each costs a list.
+pub(super) const CALM_AUDIT_PAUSE: Duration = Duration::from_secs(7);
+/// The same while batches keep arriving. Such an audit cannot match the standings, and involves every process.
+const BUSY_AUDIT_PAUSE: Duration = Duration::from_secs(30);
 /// Time after a contest's close before its standings may be final. An ingest that was paused may accept ballots until
 /// 3 s after the close, by gates that it read before. It then waits up to a second for the confirm of their batch.
 const MIN_TIME_SINCE_CLOSE: SignedDuration = SignedDuration::from_secs(5);

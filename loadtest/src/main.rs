@@ -80,7 +80,7 @@ struct Cli {
     /// Minimum and maximum pause between two requests of a simulated user, in seconds.
     #[arg(long, default_value = "1,2")]
     think: String,
-    /// Folder with the programs of another version, from which the scenario `drill` upgrades to this one.
+    /// Folder with the programs of another build with the same stored format, from which the scenario `drill` upgrades.
     #[arg(long, value_name = "FOLDER", value_hint = clap::ValueHint::DirPath)]
     other: Option<PathBuf>,
 }

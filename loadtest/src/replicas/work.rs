@@ -7,7 +7,6 @@ use std::cell::RefCell;
 use anyhow::{Result, ensure};
 use client::Client;
 use futures::{StreamExt, TryStreamExt, stream};
-use task_model::api::UpgradeState;
 use testkit::CpuLimit;
 
 use super::{
@@ -71,9 +70,6 @@ async fn measure_task_services(build: &Build, seconds: u32) -> Result<Vec<WorkRa
         measure_server(&mut deployment, ("entrypoint", "tasks"), seconds, Some(&tenant.token), submit).await?;
     let mut ids = ids.into_inner();
     ids.extend(tenant.send_burst((BACKLOG_TASKS * seconds as usize).saturating_sub(ids.len())).await?);
-
-    // Keeps the backlog in the main queue. Otherwise, the first replica would spend its time on moving it aside.
-    deployment.connect()?.set_upgrade(UpgradeState { finished: false }).await?;
 
     let mut services = vec![entrypoint];
     for (service, record) in [("yaml-manager", "/rendered"), ("cluster-applier", "/outcome")] {

@@ -4,7 +4,6 @@
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use anyhow::{Result, ensure};
-use task_model::api::UpgradeState;
 
 use super::{
     cluster::Cluster,
@@ -17,9 +16,9 @@ use super::{
 const USERS: u32 = 40;
 /// Pods per service, the minimum in the base.
 const PODS: &str = "2";
-/// Tag of the overlay's images, which are this version.
+/// Tag of the overlay's images, which are this build.
 const OWN_TAG: &str = "dev";
-/// Tag of the other version's images.
+/// Tag of the other build's images.
 const OTHER_TAG: &str = "other";
 /// Time limit for a rollout.
 const ROLLOUT_TIMEOUT: &str = "--timeout=180s";
@@ -29,19 +28,18 @@ const END_TIMEOUT: Duration = Duration::from_secs(120);
 const PAGE: usize = 200;
 
 /// Runs the drill for this many seconds of load, which must be longer than the upgrade. With a folder of another
-/// version's programs, each service starts as that version and is replaced by this one.
+/// build's programs, each service starts as that build and is replaced by this one. Both need the same stored format.
 ///
 /// # Errors
 /// Fails if something does not start, a rollout does not finish, or work is lost.
 pub async fn measure(seconds: u32, think: &str, other: Option<&Path>) -> Result<()> {
     let cluster = Box::pin(Cluster::start(Scaler::None)).await?;
-    let switched = match other {
-        Some(other) => switch_version(&cluster, other).await?,
-        None => vec![],
-    };
+    if let Some(other) = other {
+        switch_build(&cluster, other).await?;
+    }
     let before = count_votes(&cluster).await?;
     let (statistics, replaced) =
-        tokio::try_join!(run_locust(&cluster, USERS, seconds, think), replace_services(&cluster, &switched))?;
+        tokio::try_join!(run_locust(&cluster, USERS, seconds, think), replace_services(&cluster, other.is_some()))?;
     let (requests, failures) =
         statistics.iter().fold((0, 0), |(n, bad), request| (n + request.num_requests, bad + request.num_failures));
     let votes = count_accepted(&statistics, "POST /votes");
@@ -61,20 +59,16 @@ pub async fn measure(seconds: u32, think: &str, other: Option<&Path>) -> Result<
     Ok(())
 }
 
-/// Switches every service to the version in this folder, under an image tag of its own. Returns these services; an
-/// older version may lack some.
-async fn switch_version(cluster: &Cluster, other: &Path) -> Result<Vec<&'static str>> {
+/// Switches every service to the build in this folder, under an image tag of its own.
+async fn switch_build(cluster: &Cluster, other: &Path) -> Result<()> {
     let folder = std::fs::canonicalize(other)?;
-    let switched: Vec<_> = SERVICES.into_iter().filter(|service| folder.join(service).exists()).collect();
-    ensure!(switched.contains(&"entrypoint"), "{} has no programs of Marea", folder.display());
+    ensure!(folder.join("entrypoint").exists(), "{} has no programs of Marea", folder.display());
 
-    cluster.admin.set_upgrade(UpgradeState { finished: false }).await?;
     cluster.stack.pods.provide(OTHER_TAG, &folder);
-    for service in &switched {
+    for service in SERVICES {
         set_tag(cluster, service, OTHER_TAG).await?;
     }
-    wait_for_rollouts(cluster).await?;
-    Ok(switched)
+    wait_for_rollouts(cluster).await
 }
 
 async fn set_tag(cluster: &Cluster, service: &str, tag: &str) -> Result<()> {
@@ -82,23 +76,22 @@ async fn set_tag(cluster: &Cluster, service: &str, tag: &str) -> Result<()> {
     cluster.kubectl(&["set", "image", &format!("deployment/{service}"), &image]).await
 }
 
-/// Scales each service to two pods, replaces them one service at a time, and drains a node. Services in `switched` run
-/// another version until then. Returns the number of processes, which must all be new.
-async fn replace_services(cluster: &Cluster, switched: &[&str]) -> Result<usize> {
+/// Scales each service to two pods, replaces them one service at a time, and drains a node. If `is_switched`, they run
+/// another build until then. Returns the number of processes, which must all be new.
+async fn replace_services(cluster: &Cluster, is_switched: bool) -> Result<usize> {
     for service in SERVICES {
         cluster.kubectl(&["scale", &format!("deployment/{service}"), "--replicas", PODS]).await?;
     }
     wait_for_rollouts(cluster).await?;
     let old: BTreeSet<String> = SERVICES.into_iter().flat_map(|service| cluster.stack.pods.urls(service)).collect();
     for service in SERVICES {
-        if switched.contains(&service) {
+        if is_switched {
             set_tag(cluster, service, OWN_TAG).await?;
         } else {
             cluster.kubectl(&["rollout", "restart", &format!("deployment/{service}")]).await?;
         }
         wait_for_rollout(cluster, service).await?;
     }
-    cluster.admin.set_upgrade(UpgradeState { finished: true }).await?;
 
     let drain = ["drain", "node-0", "--ignore-daemonsets", "--delete-emptydir-data", "--force", ROLLOUT_TIMEOUT];
     cluster.kubectl(&drain).await?;

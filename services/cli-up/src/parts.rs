@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use ballots::{BallotLog, embedded::EmbeddedBallots};
 use blobs::embedded::EmbeddedBlobs;
-use bootstrap::{Access, Context, Platform, Secret, Upgrade, http::Guard};
+use bootstrap::{Access, Context, Platform, Secret, http::Guard};
 use cli_base::failure::Failure;
 use counters::{CounterStore, EmbeddedCounterStore};
 use embedded::Database;
@@ -50,9 +50,6 @@ pub async fn connect(options: &UpOptions, settings: &Settings, data: &Database) 
     };
     let mut context = Context::new("marea", bus, records, states, access);
     context.guard = Guard { any_host: options.insecure, cors_origins: platform.cors_origin.clone() };
-    // Other processes may share object storage, but not the data folder.
-    context.upgrade =
-        if platform.blobs.is_empty() { Upgrade::finished() } else { Upgrade::follow(&context.records).await };
     context.internal_token = new_secret();
     Ok((context, Stores { ballots, counters }))
 }

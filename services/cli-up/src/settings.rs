@@ -27,7 +27,7 @@ bootstrap::settings! {
 }
 
 /// Settings of separate services that `up` does not have, each with the reason.
-const UNUSED_SETTINGS: [(&str, &str); 10] = [
+const UNUSED_SETTINGS: [(&str, &str); 11] = [
     ("access", "without --admin-token this computer's user may do everything; with it every request needs a token"),
     ("applier_url", "all services are in this process"),
     ("direct_listen", "no proxy is in front of this process"),
@@ -36,6 +36,7 @@ const UNUSED_SETTINGS: [(&str, &str); 10] = [
     ("own_url", "all services are in this process"),
     ("scaling_lease", "only this process scales"),
     ("server", "the web page shows this process"),
+    ("stored_format", "all services are in this process"),
     ("sweep_seconds", "entrypoint and tally give it different meanings"),
     ("targets", "there is only one cluster: the simulated one, or that of --kube-context"),
 ];

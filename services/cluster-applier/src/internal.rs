@@ -115,9 +115,7 @@ async fn limit_request(State(api): Shared, request: Request, next: Next) -> Resu
 /// Returns true if a request has an entry of `internal_token`. Without that setting, every request is refused.
 fn is_internal(token: &Secret, authorization: Option<&str>) -> bool {
     let authorization = authorization.and_then(|s| s.strip_prefix("Bearer ")).unwrap_or_default();
-    // Earlier versions send the whole setting.
-    let mut accepted = token.list_entries().chain([token.expose()]);
-    !token.is_empty() && accepted.any(|entry| authorization.as_bytes().ct_eq(entry.as_bytes()).into())
+    !token.is_empty() && token.list_entries().any(|entry| authorization.as_bytes().ct_eq(entry.as_bytes()).into())
 }
 
 /// Converts an error of the engine to an HTTP error.

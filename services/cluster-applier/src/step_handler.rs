@@ -61,10 +61,6 @@ impl Handler for StepHandler {
         self.run_requested_step(step, traceparent, delivery.maybe_repeated).instrument(span).await
     }
 
-    fn allows_overflow(&self) -> bool {
-        self.context.upgrade.is_finished()
-    }
-
     async fn is_healthy(&self) -> bool {
         let records = &self.context.records;
         let states = &self.context.states;

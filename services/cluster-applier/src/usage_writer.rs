@@ -102,13 +102,7 @@ impl<'a> UsageWriter<'a> {
     async fn run_round(&mut self, turn: &Turn) -> anyhow::Result<()> {
         // Such a replica leaves the turn to the others, but also writes, because their watches may fail too.
         let is_blind = self.engine.may_miss_pods();
-        let mode = if !turn.is_mine() && !is_blind {
-            WriteMode::Standby
-        } else if self.context.upgrade.is_finished() {
-            WriteMode::Changes
-        } else {
-            WriteMode::WholePages
-        };
+        let mode = if turn.is_mine() || is_blind { WriteMode::Changes } else { WriteMode::Standby };
 
         self.take_pods();
         let stored = self.store_pods(mode).await;

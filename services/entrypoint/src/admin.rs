@@ -1,4 +1,4 @@
-//! Administration of tenants, tokens, dead letters and the upgrade.
+//! Administration of tenants, tokens and dead letters.
 
 mod audit_log;
 mod dead_letters;
@@ -9,7 +9,6 @@ mod tenant_purge;
 mod tenant_use;
 mod tenants;
 mod tokens;
-mod upgrade;
 
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -23,7 +22,6 @@ pub fn routes() -> OpenApiRouter<EntrypointService> {
         .routes(routes!(remains::list_remains))
         .routes(routes!(tenant_purge::purge_tenant))
         .routes(routes!(tenant_use::read_use))
-        .routes(routes!(upgrade::read_upgrade, upgrade::finish_upgrade, upgrade::reopen_upgrade))
         .routes(routes!(audit_log::read_audit_log))
         .routes(routes!(tokens::list_tokens, tokens::create_token))
         .routes(routes!(tokens::revoke_token))

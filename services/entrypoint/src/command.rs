@@ -96,11 +96,6 @@ impl EntrypointService {
     /// Returns a copy of a small command without Secrets, which saves `yaml-manager` two round trips to object storage.
     fn copy_for_message(&self, command: &Command) -> Option<String> {
         let Action::Apply { sources } = &command.action else { return None };
-        // 0.6.0 relies on the order of `report` and `rendered`, which `yaml-manager` writes together for such a message.
-        if !self.context.upgrade.is_finished() {
-            return None;
-        }
-
         let bytes: usize = sources.iter().map(|file| file.content.len()).sum();
         if bytes > MAX_COPY_BYTES / 2 || sources.iter().any(|file| manifests::redact_source(file) != file.content) {
             return None;

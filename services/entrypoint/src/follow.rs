@@ -116,8 +116,7 @@ pub async fn report_follow(
 
     context.records.put_follow(&key, &status).await?;
 
-    // Earlier versions do not know this step.
-    if has_receivers && context.upgrade.is_finished() {
+    if has_receivers {
         let is_stalled = |one: &FollowStatus| one.describe_stall(status.checked).is_some();
         let has_changed = is_stalled(&status) != earlier.as_ref().is_some_and(is_stalled);
         let step = NotificationStep::WatchFollower { tenant: key.tenant, task: key.id, checked: status.checked };

@@ -44,7 +44,6 @@ struct PlannedOccasion {
 /// Result of a dry run.
 // The public document promises less about the changes than `task_model::api::DryRunResult`, which is sent.
 #[derive(ToSchema)]
-#[schema(as = Plan)]
 #[expect(dead_code, reason = "only the schema is used; cluster-applier's response is forwarded unchanged")]
 pub struct DryRunResult {
     /// Errors and warnings.

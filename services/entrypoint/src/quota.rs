@@ -57,7 +57,7 @@ struct TenantTasks {
     doubtful: BTreeMap<TaskId, Instant>,
     /// Further tasks, which a list has shown as deleted. That suffices for the limit, but not for deleting their tenant.
     listed_as_deleted: BTreeSet<TaskId>,
-    /// All deletions that began before this time are known. `None` while versions without their index may run.
+    /// All deletions that began before this time are known.
     deletions_read: Option<Timestamp>,
     /// Deleted tasks that the next lists may contain. They never change again, so each is looked up only once.
     deleted: BTreeSet<TaskId>,
@@ -141,11 +141,11 @@ impl KnownTasks {
     }
 
     /// Returns the task after which the next list has to start.
-    fn start_list(&self, tenant: &TenantName, are_deletions_indexed: bool) -> Option<TaskId> {
+    fn start_list(&self, tenant: &TenantName) -> Option<TaskId> {
         let mut by_tenant = self.by_tenant.lock();
         let tasks = by_tenant.entry(tenant.clone()).or_default();
 
-        if are_deletions_indexed && tasks.existing.is_empty() {
+        if tasks.existing.is_empty() {
             tasks.deletions_read = Some(Timestamp::now());
         }
         if tasks.relisted.is_none_or(|at| at.elapsed() >= RELIST_INTERVAL) {
@@ -257,7 +257,7 @@ impl EntrypointService {
 
     /// Finds out which of the known tasks may have been deleted since the last call.
     async fn read_deletions(&self, tenant: &TenantName) -> Result<(), HttpError> {
-        let started = self.context.upgrade.is_finished().then(Timestamp::now);
+        let started = Timestamp::now();
         let deletions = match self.known_tasks.with_tenant(tenant, |tasks| tasks.deletions_read) {
             Some(read) => self.context.records.list_deletions(read - DELETION_LAG).await?,
             None => None,
@@ -265,7 +265,7 @@ impl EntrypointService {
 
         self.known_tasks.with_tenant(tenant, |tasks| {
             tasks.add_deletions(deletions, Instant::now());
-            tasks.deletions_read = started;
+            tasks.deletions_read = Some(started);
         });
         Ok(())
     }
@@ -314,7 +314,7 @@ impl EntrypointService {
     /// Lists the tasks that this process does not know yet.
     async fn list_new_tasks(&self, tenant: &TenantName) -> Result<(), HttpError> {
         let settled = compute_lowest_task_id(NEW_TASK_AGE);
-        let mut after = self.known_tasks.start_list(tenant, self.context.upgrade.is_finished());
+        let mut after = self.known_tasks.start_list(tenant);
         let started = Instant::now();
 
         loop {

@@ -27,7 +27,7 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
-use bootstrap::{Periodic, Secret, Upgrade, state_log::LoggedContest};
+use bootstrap::{Periodic, Secret, state_log::LoggedContest};
 use contest_records::{Catalog, CatalogLog, ContestRecords, Rest};
 use contests::{ContestRevision, Definition, NumberedGate, gate::ContestState};
 use futures::{FutureExt as _, StreamExt, stream};
@@ -77,7 +77,6 @@ pub enum ContestAbsence {
 /// them up to date.
 pub struct ActiveContests {
     pub(crate) records: ContestRecords,
-    upgrade: Upgrade,
     commit: Arc<GroupCommit>,
     contests: ArcSwap<ContestsByName>,
     /// Earlier rounds, and contests whose files were removed, by log name. Their last batches still need beats.
@@ -112,7 +111,6 @@ impl ActiveContests {
     /// voters are accepted only with a draw key.
     pub fn new(
         records: ContestRecords,
-        upgrade: Upgrade,
         commit: Arc<GroupCommit>,
         folder: Option<PathBuf>,
         samples: bool,
@@ -125,7 +123,6 @@ impl ActiveContests {
         Self {
             catalog: records.catalog(),
             refresh_due: Notify::new(),
-            upgrade,
             organizing: tokio::sync::Mutex::default(),
             records,
             commit,
@@ -286,7 +283,7 @@ impl ActiveContests {
         // A contest does not count as removed if the folder cannot be read, or if its definition cannot be read or
         // applied.
         let in_doubt = |name: &str| unreadable || problems.texts.contains_key(name);
-        if let Err(error) = self.withdrawals.update_marks(&self.records, &self.upgrade, present, in_doubt).await {
+        if let Err(error) = self.withdrawals.update_marks(&self.records, present, in_doubt).await {
             problems.outage.get_or_insert(error.to_string());
         }
 

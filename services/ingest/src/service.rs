@@ -68,7 +68,6 @@ impl Ingest {
         let folder = Some(PathBuf::from(&config.contests)).filter(|path| !path.as_os_str().is_empty());
         let contests = ActiveContests::new(
             context.contest_records(),
-            context.upgrade.clone(),
             commit.clone(),
             folder,
             config.samples,
@@ -172,7 +171,7 @@ impl Ingest {
         let access = &self.0.context.access;
         tokio::join!(
             self.0.contests.follow_changes(shutdown),
-            access.follow_records(&self.0.context.upgrade, shutdown),
+            access.follow_records(shutdown),
             create_queues,
             tolerate_outages
         );

@@ -14,7 +14,7 @@ use cli_contests::options::{BallotOptions, CastOptions, ContestCommand};
 use cli_platform::options::{
     ApplyOptions, ApproveOptions, AuditLogOptions, CheckOptions, DeadLetterCommand, DiffOptions, FollowOptions,
     GetOptions, HistoryOptions, NotifyCommand, PromoteOptions, RerunOptions, RestartOptions, RevertOptions,
-    RotateOptions, ScalingCommand, SystemOptions, TenantCommand, TokenCommand, UpgradeCommand, VersionsOptions,
+    RotateOptions, ScalingCommand, SystemOptions, TenantCommand, TokenCommand, VersionsOptions,
 };
 use cli_runs::options::{
     CleanOptions, ComputationOptions, DeleteOptions, ExplainOptions, ListOptions, LoginOptions, LogsOptions,
@@ -178,10 +178,6 @@ pub enum Command {
     /// Show who has changed tenants, tokens and contests (administrators only).
     #[cfg(feature = "full")]
     AuditLog(AuditLogOptions),
-    /// Finish an upgrade of the services, which lowers their idle cost (administrators only).
-    #[cfg(feature = "full")]
-    #[command(subcommand)]
-    Upgrade(UpgradeCommand),
     /// Show the replicas, rates and queues of Marea's services, and where work piles up (administrators only).
     ///
     /// These are the figures of the page /system. With separate services, they come from Prometheus. Findings do not

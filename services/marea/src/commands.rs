@@ -6,7 +6,7 @@ use cli_contests::{cast, contest, vote};
 #[cfg(feature = "full")]
 use cli_platform::{
     apply, audit_log, check, dead_letter, diff, doctor, follow, get, history, notify, promote, release, revert, rotate,
-    scaling, system, tenant, token, upgrade, versions,
+    scaling, system, tenant, token, versions,
 };
 use cli_runs::{clean, delete, explain, list, login, logs, queue, result, run, runs, status, stop, usage, wait};
 #[cfg(feature = "full")]
@@ -81,7 +81,6 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         #[cfg(feature = "full")]
         Command::Token(command) => token::run(&create_client(global)?, command, ui).await,
         #[cfg(feature = "full")]
-        Command::Upgrade(command) => upgrade::run(&create_client(global)?, command, ui).await,
         #[cfg(feature = "full")]
         Command::System(options) => system::run(&create_client(global)?, &options, ui).await,
         #[cfg(feature = "full")]

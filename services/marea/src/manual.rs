@@ -4,7 +4,10 @@ use std::{collections::BTreeSet, fmt::Write as _, fs};
 
 use clap::{Arg, Command, builder::StyledStr};
 use cli_base::options::DEFAULT_SERVER;
-use testkit::manual::{cell, check_names, check_page};
+use testkit::{
+    check_released_names,
+    manual::{cell, check_page},
+};
 
 /// Returns all commands, with `--help`, `--version` and global options as they are parsed.
 fn build_commands() -> Command {
@@ -21,7 +24,7 @@ fn visible_subcommands(command: &Command) -> impl Iterator<Item = &Command> {
 fn every_option_keeps_working() {
     let mut names = BTreeSet::new();
     collect_names(&build_commands(), "", &mut names);
-    check_names("services/marea/tests/interfaces/command-line.txt", &names);
+    check_released_names("command-line", &names);
 }
 
 fn collect_names(command: &Command, path: &str, names: &mut BTreeSet<String>) {

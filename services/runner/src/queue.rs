@@ -53,8 +53,7 @@ impl Message {
         [self.step].into_iter().chain(self.pieces.iter().skip(1).map(|listed| Step::Piece(listed.index)))
     }
 
-    /// Begins with the positional form of one piece, because workers of an earlier version may still read the queue and
-    /// must recognize a later start. Anything more follows as a list.
+    /// Begins with the positional form of one piece, which is the most frequent message. Anything more follows as a list.
     pub fn encode(&self) -> Vec<u8> {
         let (id, piece, rest) = match &self.pieces[..] {
             [] => (PieceId::JOIN, Piece::NONE, vec![]),

@@ -24,8 +24,6 @@ use crate::{
 struct ExplanationRequest<'a> {
     tenant: &'a task_model::TenantName,
     task: task_model::TaskId,
-    /// Left out if false, because older versions of cluster-applier refuse it.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     healthy: bool,
 }
 

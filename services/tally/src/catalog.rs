@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use bootstrap::{Periodic, Upgrade};
+use bootstrap::Periodic;
 use contest_records::{Catalog, CatalogLog, ContestRecords, RecordsVersion, Rest};
 use contests::round::strip_round;
 use parking_lot::Mutex;
@@ -25,7 +25,6 @@ const ATTENTION_TIME: Duration = Duration::from_secs(70);
 /// The catalog, and the resting contests that are in use all the same.
 pub(crate) struct ContestCatalog {
     pub(crate) log: Arc<CatalogLog>,
-    upgrade: Upgrade,
     /// Time of the last use of any contest, by name.
     last_uses: Mutex<HashMap<String, Instant>>,
     /// Time of the last use of resting contests, by name.
@@ -37,10 +36,9 @@ pub(crate) struct ContestCatalog {
 }
 
 impl ContestCatalog {
-    pub(crate) fn new(records: &ContestRecords, upgrade: &Upgrade) -> Self {
+    pub(crate) fn new(records: &ContestRecords) -> Self {
         Self {
             log: records.catalog(),
-            upgrade: upgrade.clone(),
             last_uses: Mutex::default(),
             used: Mutex::default(),
             needs_sweep: AtomicBool::default(),
@@ -55,7 +53,7 @@ impl ContestCatalog {
 
     /// Returns the version of a contest's records in such a catalog.
     pub(crate) async fn read_version(&self, name: &str) -> Result<RecordsVersion, blobs::Error> {
-        Ok(self.read_recent().await?.find_version(name, self.upgrade.is_finished()))
+        Ok(self.read_recent().await?.find_version(name))
     }
 
     /// Reads the catalog regularly, until `shutdown`.

@@ -21,15 +21,13 @@
 //! Facts 1 to 3 concern all contests, so concurrent audits share their proof, the [`DeliveryProof`].
 //!
 //! The other files help: `reports` publishes what a process knows, `signals` receives the markers, `ballot_queues` asks
-//! the bus, and `older_releases` replaces markers for processes that do not know them. `activity` shows which
-//! rounds need no new proof.
+//! the bus, and `activity` shows which rounds need no new proof.
 
 mod activity;
 mod ballot_queues;
 mod consumers;
 mod in_flight;
 mod markers;
-mod older_releases;
 mod processes;
 mod reports;
 mod signals;
@@ -40,7 +38,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ballots::{BallotLog, InFlightReport};
+use ballots::InFlightReport;
 use jiff::Timestamp;
 use messaging::Bus;
 
@@ -99,7 +97,6 @@ struct DeliveryAttempt {
 
 impl CompletenessProver {
     pub(crate) fn new(
-        ballots: &Arc<dyn BallotLog>,
         bus: &Arc<dyn Bus>,
         in_flight: &Arc<InFlightTracker>,
         processes: &Arc<CountingProcesses>,
@@ -109,7 +106,7 @@ impl CompletenessProver {
             in_flight: in_flight.clone(),
             processes: processes.clone(),
             surplus_consumers: SurplusConsumers::default(),
-            marker_sender: MarkerSender::new(ballots, bus, processes),
+            marker_sender: MarkerSender::new(bus, processes),
             last_attempt: tokio::sync::Mutex::default(),
         }
     }
@@ -164,7 +161,7 @@ impl CompletenessProver {
         }
 
         let reports = match find_ballot_queues(&*self.bus, &self.in_flight).await? {
-            BallotQueues::Empty => self.processes.wait_for_reports(&before, |_| true).await?,
+            BallotQueues::Empty => self.processes.wait_for_reports(&before).await?,
             BallotQueues::MayHaveBatches(queues) => {
                 self.surplus_consumers.check_consumers(&*self.bus, &queues, before.len()).await?;
                 self.marker_sender.pass_markers(&queues, &before).await?
@@ -206,14 +203,5 @@ impl CompletenessProver {
 
 /// Returns true if a process has counted the batches of the contest that it had at this check.
 fn has_counted_all(report: &InFlightReport, contest: &str, check: u64) -> bool {
-    if let Some(busy_since) = report.busy_since.get(contest) {
-        return *busy_since > check;
-    }
-
-    // An older release, whose reports have no `markers`, does not report postponed batches. But it lists a contest for
-    // a minute after its last batch, and no batch is postponed that long. So for an older release, the contest counts
-    // as busy for as long as it is listed (`since` 0). For other releases, the contest is busy only if the check for
-    // this report (`report.check`) found it busy.
-    let since = if report.markers.is_some() { report.check } else { 0 };
-    !report.was_busy(contest, since)
+    report.busy_since.get(contest).is_none_or(|busy_since| *busy_since > check)
 }

@@ -7,10 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use bootstrap::{
-    Upgrade,
-    state_log::{LoggedContest, LoggedRequest},
-};
+use bootstrap::state_log::{LoggedContest, LoggedRequest};
 use contest_records::{Catalog, ContestChanges, ContestRecords, RecordsVersion};
 use contests::{
     ContestRevision, Definition, Edition, Gate, Round,
@@ -112,10 +109,10 @@ pub struct DefinitionCache {
 }
 
 impl DefinitionCache {
-    pub(crate) fn new(records: &ContestRecords, upgrade: &Upgrade) -> Self {
+    pub(crate) fn new(records: &ContestRecords) -> Self {
         Self {
             records: records.clone(),
-            catalog: Arc::new(ContestCatalog::new(records, upgrade)),
+            catalog: Arc::new(ContestCatalog::new(records)),
             revisions: Mutex::default(),
             unreadable: Mutex::default(),
             current: Mutex::default(),

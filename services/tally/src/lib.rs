@@ -169,7 +169,7 @@ impl TallyService {
         let settle_time = Duration::from_secs(config.settle_seconds);
         let gone_after = Duration::from_secs(config.gone_seconds);
 
-        let definitions = Arc::new(DefinitionCache::new(&context.contest_records(), &context.upgrade));
+        let definitions = Arc::new(DefinitionCache::new(&context.contest_records()));
         let ledger_contests = Arc::new(LedgerContestCache::new(ballots));
         let counter_cache = Arc::new(CounterCache::new(&stores, &ledger_contests));
         let eraser = RoundEraser::new(&stores, &definitions.catalog);
@@ -177,7 +177,7 @@ impl TallyService {
 
         let in_flight = Arc::new(InFlightTracker::default());
         let processes = Arc::new(CountingProcesses::new(ballots, bus, &in_flight, gone_after));
-        let prover = CompletenessProver::new(ballots, bus, &in_flight, &processes);
+        let prover = CompletenessProver::new(bus, &in_flight, &processes);
         let auditor = Arc::new(Auditor::new(ballots, context.contest_records(), &definitions, prover));
 
         let batch_counter = BatchCounter {

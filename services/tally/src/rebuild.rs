@@ -29,7 +29,6 @@ const MAX_PAGE_INCREMENTS: usize = 10_000;
 
 /// Result of a rebuild.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
-#[schema(as = Rebuilt)]
 pub struct RebuildResult {
     /// Current generation of counters.
     pub generation: u32,

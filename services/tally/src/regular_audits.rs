@@ -9,7 +9,7 @@ use std::{
 use ballots::BallotLog;
 use bootstrap::Periodic;
 use contest_records::{AcceptedListing, ContestRecords, CountSource};
-use contests::{audit::Signal, round::strip_round};
+use contests::{definition::RESERVED_NAME, round::strip_round};
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -94,8 +94,8 @@ impl RegularAudits {
         let StoredContests { rounds: mut counted, mut contests, count_pages, .. } = stored;
         counted.extend(in_ledger);
         counted.retain(|name| catalog.is_active(name));
-        // The ledger entries that older releases wrote for signals.
-        counted.remove(Signal::CONTEST);
+        // Stored ledgers may have empty entries under this name.
+        counted.remove(RESERVED_NAME);
 
         if listing.is_none() && counted.len() > count_pages {
             listing = Some(self.records.list_accepted().await?);

@@ -89,10 +89,6 @@ impl Handler for SubmissionHandler {
         self.process_revision(&fact, outgoing.as_deref()).instrument(span).await
     }
 
-    fn allows_overflow(&self) -> bool {
-        self.context.upgrade.is_finished()
-    }
-
     async fn is_healthy(&self) -> bool {
         let records = &self.context.records;
         records.check_ready().await.is_ok() && records.find_write_refusal().await.is_none()

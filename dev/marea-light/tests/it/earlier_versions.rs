@@ -4,7 +4,7 @@ use std::fs;
 
 use pieces::local::LocalRuns;
 use testkit_base::{
-    released::{locate_version, unpack},
+    released::{RELEASES, locate_version, unpack},
     user::{Ran, User, assert_reports, ok},
 };
 
@@ -22,9 +22,9 @@ fn run_in_root(user: &User, line: &str, more: &[&str]) -> Ran {
 
 #[test]
 fn released_grids_steps_batches_and_persistent_commands_are_reused() {
-    check_composed_runs("7afdc0a7");
-    check_composed_runs("70dba836");
-    check_composed_runs("7d283e80");
+    for version in &RELEASES[3..] {
+        check_composed_runs(version);
+    }
 }
 
 fn check_composed_runs(version: &str) {
@@ -45,10 +45,9 @@ fn check_composed_runs(version: &str) {
 
 #[test]
 fn released_runs_are_read_and_reused() {
-    check_plain_runs("2d3e3171");
-    check_plain_runs("7afdc0a7");
-    check_plain_runs("70dba836");
-    check_plain_runs("7d283e80");
+    for version in &RELEASES[2..] {
+        check_plain_runs(version);
+    }
 }
 
 fn check_plain_runs(version: &str) {

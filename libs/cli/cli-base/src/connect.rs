@@ -33,9 +33,9 @@ pub fn create_client_for(server: &str, token_variable: &str) -> Result<Client, F
     // A token has ASCII characters only: other bytes are replaced, and the client refuses the token.
     let token = env::var_os(token_variable).map(|token| token.to_string_lossy().into_owned());
     if let Some(token) = token.filter(|token| !token.is_empty()) {
-        return Ok(Client::new(server, Some(token))?);
+        return Ok(Client::new(server, Some(token))?.for_command_line());
     }
-    let client = Client::new(server, None)?;
+    let client = Client::new(server, None)?.for_command_line();
     let Some(file) = SessionFile::find(&client.server()) else { return Ok(client) };
     let token = file.read_token().unwrap_or_else(|error| {
         report!("warning: the login in {} is not used: {error}", file.path().display());

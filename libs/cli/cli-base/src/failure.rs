@@ -225,7 +225,7 @@ impl From<client::Error> for Failure {
             Error::Refused(refusal) if refusal.body.status == 504 => Exit::TimedOut,
             // A proxy answers 502 for a server that does not run.
             Error::Refused(refusal) if matches!(refusal.body.status, 502 | 503) => Exit::Unreachable,
-            Error::Refused(_) | Error::Unexpected { .. } => Exit::Failed,
+            Error::Refused(_) | Error::OlderServer { .. } | Error::Unexpected { .. } => Exit::Failed,
         };
         let hint = match (&error, error.status()) {
             (Error::Name { .. }, _) => "expected an id, a name, or the end of an id; list tasks with `{marea} list`",

@@ -260,7 +260,7 @@ async fn check_installation(client: &Client, name: &str, installation: &str, log
             Err(Failure::failed("the server lost its records, or is another one, since the cast began")
                 .hint("run the same command again: it starts from the first row"))
         }
-        Ok(contest) if contest.gate().name_log(name) != log && !installation.is_empty() => Err(Failure::failed(
+        Ok(contest) if contest.gate().name_log(name) != log => Err(Failure::failed(
             "the votes were cleared during the cast, so the new round has only some of these ballots",
         )
         .hint("run the same command again: it starts from the first row")),

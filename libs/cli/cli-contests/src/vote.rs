@@ -6,7 +6,6 @@ use contests::ContestKind;
 use serde_json::{Map, Value, json};
 
 use crate::{
-    cast::values::parse_argument,
     options::{BallotOptions, parse_pair},
     requests::{cast_failure, check_answer, read_contest},
 };
@@ -26,13 +25,7 @@ pub async fn run(client: &Client, kind: ContestKind, options: &BallotOptions, ui
         return Err(Failure::usage(format!("`{contest}` takes {}", known.kind))
             .hint(format_args!("use `{{marea}} {command} {contest} …`")));
     }
-    let mut ballot: Map<String, Value> = pairs
-        .into_iter()
-        .map(|(field, text)| {
-            let value = parse_argument(known.as_ref(), &field, text);
-            (field, value)
-        })
-        .collect();
+    let mut ballot: Map<String, Value> = pairs.into_iter().map(|(field, text)| (field, Value::from(text))).collect();
     // A ballot may be sent again under its id, and counts once.
     let id = options.id.clone().unwrap_or_else(|| uuid::Uuid::now_v7().to_string());
     ballot.insert("id".to_owned(), id.clone().into());

@@ -61,7 +61,7 @@ pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> Command
         return Err(missing_revision(name.as_ref(), revision));
     }
     let files = std::mem::take(&mut sources.files);
-    let upload = Upload { files, name, options: revision_options, if_match: options.if_revision };
+    let mut upload = Upload { files, name, options: revision_options, if_match: options.if_revision };
     if options.dry_run {
         let mut plan = client.plan_changes(id.as_deref(), &upload).await?;
         plan.problems = plan.problems.into_iter().map(|problem| sources.locate(problem)).collect();
@@ -71,7 +71,8 @@ pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> Command
         prune_guard::check_upload(&client, task, rendered.as_ref(), &upload).await?;
     }
     let lifetime = upload.options.delete_after.as_deref().and_then(|text| parse_duration(text).ok());
-    let accepted = send_with_provenance(&client, id.as_deref(), upload, provenance).await?;
+    upload.options.provenance = provenance;
+    let accepted = send_manifests(&client, id.as_deref(), &upload).await?;
     match lifetime {
         Some(lifetime) => report!(
             "note: the task is deleted in {}, unless it is applied again",
@@ -102,24 +103,6 @@ fn accept_default_name(default: DefaultName) -> TaskName {
         );
     }
     name
-}
-
-/// Leaves the commit out for an older server, which refuses unknown parameters.
-async fn send_with_provenance(
-    client: &Client,
-    id: Option<&str>,
-    mut upload: Upload,
-    provenance: Provenance,
-) -> Result<Accepted, Failure> {
-    upload.options.provenance = provenance;
-    match send_manifests(client, id, &upload).await {
-        Err(error) if error.has_code("invalid-parameter") && !upload.options.provenance.commit.is_empty() => {
-            let message = std::mem::take(&mut upload.options.provenance.message);
-            upload.options.provenance = Provenance { message, ..Provenance::default() };
-            Ok(send_manifests(client, id, &upload).await?)
-        }
-        sent => Ok(sent?),
-    }
 }
 
 /// Sends a new revision of the task with this id. Without an id, sends a new task, or a revision if somebody has

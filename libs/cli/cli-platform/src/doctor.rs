@@ -69,12 +69,16 @@ async fn run_checks(client: &Client) -> Vec<Finding> {
         }
     };
     findings.push(Finding::passed("server", client.server()));
-    let (document, tasks, contests, upgrade) = tokio::join!(
+    let (document, tasks, contests) = tokio::join!(
         limit_time(client, client.openapi()),
         limit_time(client, client.list_tasks(TaskFilter::default(), None, 1)),
         limit_time(client, client.contests()),
-        limit_time(client, client.get_upgrade()),
     );
+    if let Some(error) = document.as_ref().err().filter(|error| error.is_wrong_version()) {
+        findings.push(Finding::failed("version", error.to_string(), ""));
+        return findings;
+    }
+
     let is_documented = document.as_ref().is_ok_and(|document| document["info"]["title"] == "Marea");
     if !(report["service"].is_string() || is_documented || is_from_marea(&tasks) || is_from_marea(&contests)) {
         let advice = "check the address; if it is that of a proxy, check the server behind it";
@@ -88,12 +92,6 @@ async fn run_checks(client: &Client) -> Vec<Finding> {
         findings.extend(describe_data_folder(&report));
     }
     findings.extend([describe_version(&document), describe_access(&tasks)]);
-    // Only administrators can ask, and finish it.
-    if upgrade.is_ok_and(|upgrade| !upgrade.finished) {
-        let text = "not finished, so idle services send more requests to object storage".to_owned();
-        let advice = "when no service of the previous version runs any more, run `{marea} upgrade finish`";
-        findings.push(Finding { outcome: Outcome::Skipped, what: "upgrade", text, advice });
-    }
     findings.extend(describe_contests(&contests, &report));
     // The fault of the data folder says the same, with the remedy.
     if describe_data_folder(&report).is_none() {
@@ -114,11 +112,7 @@ async fn run_checks(client: &Client) -> Vec<Finding> {
 
 /// Returns true if one of Marea's services sent the response, and not a proxy in front of them.
 fn is_from_marea<T>(response: &Result<T, Error>) -> bool {
-    match response {
-        Ok(_) => true,
-        Err(Error::Refused(refusal)) => refusal.body.kind.starts_with("urn:marea:problem:"),
-        Err(_) => false,
-    }
+    response.as_ref().err().is_none_or(Error::is_from_marea)
 }
 
 /// Returns true if the request cannot succeed with this token or at this address, which says nothing about the servers.
@@ -178,14 +172,11 @@ fn describe_data_folder(report: &Value) -> Option<Finding> {
 }
 
 fn describe_version(document: &Result<Value, Error>) -> Finding {
-    let own = env!("CARGO_PKG_VERSION");
-    let advice = "use the command line of the server's version";
-    match document {
+    match document.as_ref().map(|document| document["info"]["version"].as_str()) {
         Err(error) => Finding::failed("version", describe_error(error), SEE_LOGS),
-        Ok(document) => match document.pointer("/info/version").and_then(Value::as_str) {
-            Some(version) if version == own => Finding::passed("version", format!("marea {version}")),
-            other => Finding::failed("version", format!("the server is {}", other.unwrap_or("not Marea")), advice),
-        },
+        // The server would have refused a command line that does not work with it.
+        Ok(Some(version)) => Finding::passed("version", format!("marea {}", escape_controls(version))),
+        Ok(None) => Finding::failed("version", "the server is not Marea", "check the address"),
     }
 }
 

@@ -29,5 +29,4 @@ pub mod tenant;
 mod text_diff;
 mod time_limit;
 pub mod token;
-pub mod upgrade;
 pub mod versions;

@@ -8,7 +8,7 @@ mod versions;
 
 pub use admin::{
     AuditLogOptions, DeadLetterCommand, ScopeName, SystemOptions, TenantCommand, TenantOptions, TokenCommand,
-    UpgradeCommand, WITHDRAW_ALL,
+    WITHDRAW_ALL,
 };
 pub use manifests::{
     ApplyOptions, ApproveOptions, ChartOptions, CheckOptions, DiffOptions, GetOptions, PolicyName, PromoteOptions,

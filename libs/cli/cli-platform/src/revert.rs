@@ -17,7 +17,9 @@ pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> Comman
     let (client, status) = find::find_task_to_change(client, &options.task).await?;
     let to = match options.to {
         Some(to) => to,
-        None => client.find_previous_revision(&status).await?.ok_or_else(|| no_healthy_revision(&status))?,
+        None => {
+            client.find_previous_revision(&status.id.to_string()).await?.ok_or_else(|| no_healthy_revision(&status))?
+        }
     };
     if status
         .revisions

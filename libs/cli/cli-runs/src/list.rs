@@ -68,9 +68,7 @@ pub async fn run(client: &Client, options: &ListOptions, ui: &mut Ui) -> Command
     Ok(())
 }
 
-/// Explains the state of deleted tasks. Must stay one line with the word `ROLLED_BACK`: the completion scripts that
-/// earlier builds installed read `marea list --limit 0`, take the first word of each line as the name of a task, and skip
-/// only lines with this word.
+/// Explains the state of deleted tasks.
 fn explain_deleted(options: &ListOptions, program: &str) -> String {
     let hint = match options.state {
         None => format!("; hide deleted tasks: {program} list --hide-deleted"),

@@ -160,7 +160,7 @@ pub async fn has_changed_objects(client: &Client, status: &TaskStatus) -> bool {
         return true;
     };
     let client = client.clone().retry_for(Duration::ZERO);
-    client.find_previous_revision(status).await.is_ok_and(|previous| previous == Some(healthy))
+    client.find_previous_revision(&status.id.to_string()).await.is_ok_and(|previous| previous == Some(healthy))
 }
 
 /// Ends the output with a line that says that no container ran, if the cluster is simulated.

@@ -3,7 +3,7 @@
 //! A field `ok_exit` is the option `--ok-exit` and the JSON field `ok_exit`. Its comment describes both, unless `help`
 //! words it for the command line. The command line fills the fields marked `skip` from arguments of its own.
 //!
-//! Stored hashes of requests depend on the order of the fields, and earlier versions refuse unknown ones. So keep the
+//! Stored hashes of requests depend on the fields and their order. So keep the
 //! order, and give a new field `skip_serializing_if`.
 
 mod json;

@@ -255,12 +255,10 @@ pub struct InFlightReport {
     /// Contests that recently had batches in flight, with the number of the last check that found one. Such a batch was
     /// delivered to the process, but may not be in the ledger yet.
     pub busy_contests: BTreeMap<String, u64>,
-    /// For each of these contests, a check: no batch that an earlier check found is still in flight. Empty in reports
-    /// of older releases.
+    /// For each of these contests, a check: no batch that an earlier check found is still in flight.
     pub busy_since: BTreeMap<String, u64>,
-    /// Markers delivered to the process: the highest number by sender and queue. `None` in reports of older releases,
-    /// which do not know markers.
-    pub markers: Option<BTreeMap<String, u64>>,
+    /// Markers delivered to the process: the highest number by sender and queue.
+    pub markers: BTreeMap<String, u64>,
     /// Number of subscriptions started so far. An increase means that deliveries may have been lost.
     pub subscriptions: u64,
     /// Set if ingest processes have recently told this process that they cannot read gates: the time of the oldest gate

@@ -146,12 +146,8 @@ impl Catalog {
         *edition = edition.next();
     }
 
-    /// Returns the version of a contest's gate, current revision, withdrawal and reveal. It is unknown until the
-    /// upgrade is finished, because 0.6.0 announces no writes.
-    pub fn find_version(&self, name: &str, is_upgrade_finished: bool) -> RecordsVersion {
-        if !is_upgrade_finished {
-            return RecordsVersion::default();
-        }
+    /// Returns the version of a contest's gate, current revision, withdrawal and reveal.
+    pub fn find_version(&self, name: &str) -> RecordsVersion {
         self.writes.find_version(&NameDigest::of(name), Timestamp::now())
     }
 

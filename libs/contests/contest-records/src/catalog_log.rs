@@ -25,8 +25,7 @@ const SNAPSHOT_INTERVAL: u32 = 32;
 /// Maximum number of attempts to store a change while others store theirs.
 const MAX_ATTEMPTS: usize = 64;
 
-/// Stored form of a change. To earlier versions, an event or a notice is a withdrawn contest without a name, which
-/// they ignore.
+/// Stored form of a change. Each has the fields of a contest, whose name is empty unless an organizer has changed it.
 #[derive(Serialize, Deserialize)]
 struct StoredChange {
     #[serde(flatten)]

@@ -128,7 +128,7 @@ impl ContestRecords {
     ) -> Result<Option<Definition>, Error> {
         let Some(current) = current.filter(|current| *current != definition.revision()) else { return Ok(None) };
         match self.read_definition(&definition.name, current).await {
-            // A return to an older version of Marea must be able to replace it.
+            // Applying the contest again repairs a damaged definition.
             Err(Error::Corrupt { .. }) => Ok(None),
             read => read,
         }

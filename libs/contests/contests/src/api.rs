@@ -32,7 +32,6 @@ pub struct LogPage<B = BallotRow> {
 
 /// A logged ballot, without fields that the contest hides or no longer has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-#[schema(as = LogRow)]
 pub struct BallotRow {
     /// Id of the ballot.
     pub id: String,
@@ -59,7 +58,6 @@ pub struct BallotRow {
 
 /// Result of a comparison of ledger, log and counters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = Verified)]
 pub struct VerifyResult<T = Totals> {
     /// True if all agree, and no ballot is lost without an organizer's consent.
     pub agrees: bool,
@@ -93,7 +91,6 @@ pub struct VerifyResult<T = Totals> {
 
 /// A counter that differs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = Difference)]
 pub struct CounterDifference {
     /// Name of the tally, and the values of the key.
     pub counter: Vec<String>,

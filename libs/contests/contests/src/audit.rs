@@ -115,7 +115,6 @@ pub struct Interval {
 
 /// One ingest process in an [`Audit`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = Producer)]
 pub struct ProducerAudit {
     /// Id of the process.
     #[schema(value_type = String)]

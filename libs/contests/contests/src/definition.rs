@@ -67,7 +67,6 @@ pub const MAX_LANES: usize = 256;
 /// Kind of ballots that a contest takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-#[schema(as = Kind)]
 pub enum ContestKind {
     /// Votes, cast by voters.
     Votes,

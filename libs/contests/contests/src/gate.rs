@@ -43,7 +43,6 @@ impl ContestState {
 
 /// One command to open or close a contest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = Step)]
 pub struct GateStep {
     /// True opens the contest, false closes it.
     pub open: bool,

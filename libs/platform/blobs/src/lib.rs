@@ -16,7 +16,7 @@ pub use change_mark::ChangeMark;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 pub use measured_blobs::MeasuredBlobs;
-pub use object::conditional::{PROBE_BODY, PROBE_KEY};
+pub use object::conditional::PROBE_KEY;
 
 /// Number of blobs that are deleted at the same time.
 const CONCURRENT_DELETIONS: usize = 16;

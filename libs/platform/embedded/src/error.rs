@@ -8,7 +8,9 @@ use std::{
 
 use rusqlite::ErrorCode;
 
-use crate::file::{DATABASE_FILE, FORMAT_VERSION};
+use document::version::STORED_FORMAT;
+
+use crate::file::DATABASE_FILE;
 
 /// Remedy for data that is lost.
 const RESTORE: &str = "restore a backup into an empty folder, or delete all data with the option --reset of `marea up`";
@@ -76,11 +78,11 @@ pub enum Fault {
     #[error(
         "has format {found}, but this version of Marea reads only formats up to {known}; use the newer version that \
          wrote it, or another data folder",
-        known = FORMAT_VERSION
+        known = STORED_FORMAT
     )]
     NewerFormat {
         /// Format of the file.
-        found: i32,
+        found: u32,
     },
     /// The folder had a database, but its contents are gone.
     #[error("was emptied or deleted, or has lost its file marea.db-wal; {remedy}", remedy = RESTORE)]

@@ -7,9 +7,6 @@ use rusqlite::Connection;
 use crate::readers::configure_statement_cache;
 
 pub(crate) const DATABASE_FILE: &str = "marea.db";
-/// Format of the data folder, stored as SQLite's `user_version`. Raise it when earlier versions would misread what this
-/// one writes, in any table. Formats 1 and 2 store no number, which SQLite reports as 0.
-pub(crate) const FORMAT_VERSION: i32 = 3;
 
 pub(crate) fn open_write_connection(path: &Path, synchronous: &str) -> rusqlite::Result<Connection> {
     let connection = Connection::open(path)?;

@@ -5,12 +5,10 @@ use std::{
     path::Path,
 };
 
+use document::version::STORED_FORMAT;
 use rusqlite::{Connection, config::DbConfig};
 
-use crate::{
-    Error, Fault,
-    file::{FORMAT_VERSION, open_write_connection},
-};
+use crate::{Error, Fault, file::open_write_connection};
 
 #[cfg(test)]
 mod tests;
@@ -33,8 +31,8 @@ pub(crate) fn open_checked(path: &Path, synchronous: &str) -> Result<Connection,
         return Err(fault.into_error(path));
     }
     let connection = open_write_connection(path, synchronous)?;
-    if read_format(&connection)? < FORMAT_VERSION {
-        connection.pragma_update(None, "user_version", FORMAT_VERSION)?;
+    if read_format(&connection)? < STORED_FORMAT {
+        connection.pragma_update(None, "user_version", STORED_FORMAT)?;
     }
     if is_new {
         fs::remove_file(&unfinished).map_err(failed)?;
@@ -52,7 +50,7 @@ fn find_fault(path: &Path) -> rusqlite::Result<Option<Fault>> {
     let connection = Connection::open(path)?;
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     let found = read_format(&connection)?;
-    if found > FORMAT_VERSION {
+    if found > STORED_FORMAT {
         return Ok(Some(Fault::NewerFormat { found }));
     }
     let has_tables: bool = connection.query_row("SELECT EXISTS (SELECT 1 FROM sqlite_schema)", [], |row| row.get(0))?;
@@ -67,6 +65,7 @@ fn find_fault(path: &Path) -> rusqlite::Result<Option<Fault>> {
     Ok(report.lines().next_back().filter(|line| *line != "ok").map(|line| Fault::Damaged { reason: line.to_owned() }))
 }
 
-fn read_format(connection: &Connection) -> rusqlite::Result<i32> {
+/// Returns SQLite's `user_version`. It is 0 in formats 1 and 2, and 3 in formats 3 to 7.
+fn read_format(connection: &Connection) -> rusqlite::Result<u32> {
     connection.pragma_query_value(None, "user_version", |row| row.get(0))
 }

@@ -82,11 +82,6 @@ pub trait Handler: Send + Sync + 'static {
         false
     }
 
-    /// Returns false while bursts must stay in the main queue, because a version without overflow queues may run.
-    fn allows_overflow(&self) -> bool {
-        true
-    }
-
     /// Returns true if the handler's dependencies are available. Called repeatedly while an outage pauses the consumer.
     async fn is_healthy(&self) -> bool {
         true

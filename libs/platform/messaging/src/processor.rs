@@ -92,10 +92,6 @@ impl DeliveryProcessor {
         self.handler.on_delivery(message)
     }
 
-    pub(crate) fn allows_overflow(&self) -> bool {
-        self.handler.allows_overflow()
-    }
-
     /// Waits until no other message is being handled.
     pub(crate) async fn take_exclusive_turn(&self) -> ExclusiveTurn<'_> {
         self.handler_lock.write().await

@@ -14,8 +14,6 @@ pub struct ScalingOverview {
     pub rules: Vec<RuleStatus>,
     /// Problems of rule files. While a file has errors, its last valid rules are in force. If it was never valid, only
     /// its rules without errors are.
-    #[serde(default)]
-    #[schema(required = true)]
     pub problems: Vec<Problem>,
 }
 

@@ -12,7 +12,6 @@ mod tests;
 /// Number of replicas that was set by hand and is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[schema(as = ManualNumber)]
 pub enum ManualReplicas {
     /// Zero: kept until a person scales up.
     Zero,

@@ -11,7 +11,6 @@ use crate::{
 
 /// Number of replicas that a metric asks for, with the measured value.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
-#[schema(as = MetricAnswer)]
 pub struct MetricProposal {
     /// Name of the metric.
     pub name: String,

@@ -7,7 +7,7 @@ use blobs::{Blobs, ChangeMark, Error};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::{CoreContext, Upgrade};
+use crate::CoreContext;
 
 #[cfg(test)]
 mod tests;
@@ -15,7 +15,6 @@ mod tests;
 /// One reader's view of a mark.
 pub struct ChangeWatch {
     blobs: Arc<dyn Blobs>,
-    upgrade: Upgrade,
     mark: ChangeMark,
     seen: Mutex<Option<SeenMark>>,
     /// Start of the last complete read.
@@ -31,21 +30,17 @@ struct SeenMark {
 impl<B> CoreContext<B> {
     /// Returns a new watch of a mark.
     pub fn watch_changes(&self, mark: ChangeMark) -> ChangeWatch {
-        ChangeWatch::new(self.records.blobs(), &self.upgrade, mark)
+        ChangeWatch::new(self.records.blobs(), mark)
     }
 }
 
 impl ChangeWatch {
-    pub(crate) fn new(blobs: Arc<dyn Blobs>, upgrade: &Upgrade, mark: ChangeMark) -> Self {
-        Self { blobs, upgrade: upgrade.clone(), mark, seen: Mutex::default(), last_read: Mutex::default() }
+    pub(crate) fn new(blobs: Arc<dyn Blobs>, mark: ChangeMark) -> Self {
+        Self { blobs, mark, seen: Mutex::default(), last_read: Mutex::default() }
     }
 
     /// Returns the start of a read, for [`Self::complete_read`]; `None` if nothing has changed since the last one.
     pub async fn begin_read(&self) -> Result<Option<Instant>, Error> {
-        if !self.upgrade.is_finished() {
-            return Ok(Some(Instant::now()));
-        }
-
         let body = self.blobs.get(self.mark.key).await?;
         let now = Instant::now();
         let mut seen = self.seen.lock();

@@ -16,7 +16,7 @@ use task_states::{
 
 use crate::{
     Access, AccessMode, AttemptError, Backend, ConnectError, Context, CoreContext, MissingSettings, Platform,
-    RecordsContext, TOKEN_HINT, Upgrade, backend::OutageLog, is_token,
+    RecordsContext, TOKEN_HINT, backend::OutageLog, is_token, stored_format,
 };
 
 #[cfg(test)]
@@ -26,16 +26,22 @@ mod tests;
 /// answer: each later call tries to reach it again, and `/readyz` reports the outage.
 ///
 /// # Errors
-/// Fails if the settings are invalid, the store denies access, or the store would lose records.
+/// Fails if the settings are invalid, the store denies access, or the store would lose records or has a newer format.
 pub async fn open_checked_records(platform: &Platform) -> Result<Records, ConnectError> {
     let records = open_records(platform)?;
-    match records.check_store().await {
+
+    let checking = async {
+        records.check_store().await?;
+        stored_format::claim_store(&records).await
+    };
+    match checking.await {
         Err(blobs::Error::Refused(reason)) => Err(ConnectError::Setting(format!("the setting `blobs`: {reason}"))),
         Err(blobs::Error::Denied(reason)) => {
             Err(ConnectError::Server(format!("blob storage at {}: {reason}", platform.blobs)))
         }
         Err(error) => {
             tracing::warn!(store = platform.blobs, %error, "blob storage is unavailable; starting without it");
+            tokio::spawn(stored_format::claim_store_later(records.clone()));
             Ok(records)
         }
         Ok(()) => Ok(records),
@@ -60,7 +66,6 @@ pub(crate) async fn connect_records_context(
     let records = open_checked_records(platform).await?;
     let access = create_access(platform, &records)?;
     let mut context = RecordsContext::with_records(service, records, access);
-    context.upgrade = Upgrade::follow(&context.records).await;
     context.internal_token = platform.internal_token.clone();
     context.guard.cors_origins.clone_from(&platform.cors_origin);
     context.platform = Arc::new(platform.clone());

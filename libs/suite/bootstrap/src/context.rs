@@ -13,7 +13,7 @@ use task_records::Records;
 use task_states::StateStore;
 use tokio_util::sync::CancellationToken;
 
-use crate::{Access, Platform, Readiness, Secret, Upgrade, http::Guard};
+use crate::{Access, Platform, Readiness, Secret, http::Guard};
 
 /// Context of a service that connects to no broker and no store.
 #[derive(Debug, Clone)]
@@ -58,8 +58,6 @@ pub struct CoreContext<B = Arc<dyn Bus>> {
     pub stopping: CancellationToken,
     /// Settings of this context, for services that open further connections.
     pub platform: Arc<Platform>,
-    /// Whether processes of the previous version may run beside this one.
-    pub upgrade: Upgrade,
 }
 
 /// Context with records but no broker, for services that handle requests and no messages.
@@ -87,18 +85,7 @@ impl RecordsContext {
             async move { records.find_write_refusal().await }
         });
         let (guard, internal_token, stopping, platform) = Default::default();
-        Self {
-            service,
-            bus: (),
-            records,
-            access,
-            guard,
-            readiness,
-            internal_token,
-            stopping,
-            platform,
-            upgrade: Upgrade::open(),
-        }
+        Self { service, bus: (), records, access, guard, readiness, internal_token, stopping, platform }
     }
 
     /// Adds the broker to a context, and to its readiness.
@@ -134,9 +121,8 @@ impl<B> CoreContext<B> {
     }
 
     fn replace_bus<T>(self, bus: T) -> CoreContext<T> {
-        let Self { service, bus: _, records, access, guard, readiness, internal_token, stopping, platform, upgrade } =
-            self;
-        CoreContext { service, bus, records, access, guard, readiness, internal_token, stopping, platform, upgrade }
+        let Self { service, bus: _, records, access, guard, readiness, internal_token, stopping, platform } = self;
+        CoreContext { service, bus, records, access, guard, readiness, internal_token, stopping, platform }
     }
 }
 

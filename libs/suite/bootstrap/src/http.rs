@@ -3,6 +3,7 @@
 mod accept_failures;
 mod app;
 mod body;
+mod client_version;
 mod connection_age;
 mod docs;
 mod error;

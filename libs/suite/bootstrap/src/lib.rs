@@ -23,10 +23,10 @@ mod secret;
 mod service_context;
 pub mod shutdown;
 pub mod state_log;
+mod stored_format;
 pub mod telemetry;
 pub mod trace;
 mod turn;
-mod upgrade;
 
 pub use access::{
     Access, AccessError, Caller, TOKEN_CHECK_INTERVAL, TOKEN_HINT, is_token, issue_token, name_platform_tenant,
@@ -51,4 +51,3 @@ pub use secret::Secret;
 pub use service_context::ServiceContext;
 pub use tls::install_tls;
 pub use turn::Turn;
-pub use upgrade::Upgrade;

@@ -39,6 +39,9 @@ crate::settings! {
         /// Options of the blob storage, named as in the Rust crate `object_store`, for example
         /// `aws_endpoint=http://127.0.0.1:7070`.
         blobs_options: BTreeMap<String, Secret> = BTreeMap::new(),
+        /// Stored format that the manifests expect; they set it themselves. A build with another format does not start.
+        /// 0 accepts any.
+        stored_format: u32 = 0,
         /// Random text of at least 32 characters that protects the stored values of Secrets; if empty, they are stored
         /// in plain text. For a rotation, several separated by commas: the first encrypts, and all decrypt.
         secrets_key: Secret = Secret::default(),

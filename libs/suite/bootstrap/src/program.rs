@@ -15,7 +15,7 @@ use crate::{
     config::{ConfigError, Layers, Settings, render_yaml},
     raise_open_files_limit,
     shutdown::Signals,
-    telemetry,
+    stored_format, telemetry,
 };
 
 #[cfg(test)]
@@ -67,6 +67,7 @@ where
     R: FnOnce(C, T, CancellationToken) -> F,
 {
     run_program(program, C::has_setting, async |platform: Platform, config: T, drain: CancellationToken| {
+        stored_format::check_manifests(&platform)?;
         MissingSettings::check(|missing| {
             C::find_missing(&platform, missing);
             config.find_missing(&platform, missing);

@@ -26,7 +26,8 @@ pub trait ServiceContext: Sized {
 }
 
 /// Settings of a service that uses no servers.
-const SETTINGS_WITHOUT_SERVERS: [&str; 5] = ["log", "log_format", "otlp", "drain_seconds", "connection_seconds"];
+const SETTINGS_WITHOUT_SERVERS: [&str; 6] =
+    ["log", "log_format", "otlp", "drain_seconds", "connection_seconds", "stored_format"];
 
 impl ServiceContext for ProcessContext {
     fn has_setting(key: &str) -> bool {

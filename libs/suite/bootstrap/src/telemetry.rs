@@ -32,10 +32,7 @@ use tracing_subscriber::{
     util::SubscriberInitExt,
 };
 
-pub use self::{
-    log_filter::RENAMED_CRATES,
-    metric_list::{METRICS, Metric, MetricType},
-};
+pub use self::metric_list::{METRICS, Metric, MetricType};
 use self::{log_filter::parse_filter, payloads::without_payloads};
 use crate::{Platform, config::ConfigError};
 

@@ -7,7 +7,7 @@ use serde_json::Value;
 use task_model::{
     Tenant,
     access::Token,
-    api::{AuditPage, TenantUse, UpgradeState},
+    api::{AuditPage, TenantUse},
 };
 
 use crate::{Client, CreatedToken, DeadLetter, Error, TokenRequest};
@@ -70,17 +70,6 @@ impl Client {
     /// Revokes a token by its public id.
     pub async fn revoke_token(&self, id: &str) -> Result<(), Error> {
         self.send_command(Method::DELETE, self.build_url(&["tokens", id], &[])?).await
-    }
-
-    /// Returns the state of the upgrade.
-    pub async fn get_upgrade(&self) -> Result<UpgradeState, Error> {
-        self.get_json(self.build_url(&["tenants", "_upgrade"], &[])?).await
-    }
-
-    /// Finishes or reopens the upgrade.
-    pub async fn set_upgrade(&self, state: UpgradeState) -> Result<(), Error> {
-        let method = if state.finished { Method::PUT } else { Method::DELETE };
-        self.send_command(method, self.build_url(&["tenants", "_upgrade"], &[])?).await
     }
 
     /// Returns dead letters, oldest first.

@@ -41,7 +41,7 @@ pub struct Contest {
 }
 
 impl Contest {
-    /// Returns the id of the installation that holds the ballots, if the server sends it.
+    /// Returns the id of the installation that holds the ballots. Only [`Client::contest`] has it.
     pub fn installation(&self) -> Option<&str> {
         self.more.get("installation")?.as_str()
     }
@@ -71,14 +71,9 @@ impl Contest {
         self.more.get("gate").and_then(|gate| Gate::deserialize(gate).ok()).unwrap_or_default()
     }
 
-    /// Returns the names of the fields in alphabetical order; empty if the server does not send them.
+    /// Returns the names of the fields in alphabetical order. Only [`Client::contest`] has them.
     pub fn fields(&self) -> Vec<&str> {
         self.definition_fields().map(|fields| fields.keys().map(String::as_str).collect()).unwrap_or_default()
-    }
-
-    /// Returns true if a field takes whole numbers, false if it takes texts, and `None` if there is no such field.
-    pub fn is_integer(&self, field: &str) -> Option<bool> {
-        Some(self.definition_fields()?.get(field)?.get("type")?.as_str()? == "integer")
     }
 
     fn definition_fields(&self) -> Option<&Map<String, Value>> {
@@ -97,8 +92,7 @@ struct DefinedContest {
 pub const ROUND_PARAMETER: &str = "of.round";
 
 /// Returns the parameter of [`Client::ballots`] that filters by a field. Servers would take `limit` for the size of a
-/// page, and `outcome`, the earlier name of `verdict`, for a verdict. Only these get a prefix, because servers of the first
-/// release refuse it.
+/// page, and `outcome` for a verdict.
 pub fn name_field_filter<'a>(definition: &Definition, field: &'a str, value: &str) -> &'a str {
     let shown = definition.fields.iter().find(|shown| shown.name == field && definition.shows_field(field));
     match (field, shown.map(|shown| &shown.field_type)) {
@@ -246,8 +240,7 @@ impl Client {
         self.get_json(self.build_url(&["contests", contest, "standings"], query)?).await
     }
 
-    /// Returns the standings and how they changed over time. `query` is that of [`Client::standings`]. Servers of older
-    /// versions respond with status 400.
+    /// Returns the standings and how they changed over time. `query` is that of [`Client::standings`].
     pub async fn standings_with_history(
         &self,
         contest: &str,

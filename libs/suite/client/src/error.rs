@@ -41,6 +41,16 @@ pub enum Error {
     /// The server answered with an error.
     #[error("{0}")]
     Refused(Box<Refusal>),
+    /// The server is too old to check the client's version itself.
+    #[error(
+        "marea {} is too new for {server}, which runs 0.7.0 or earlier; upgrade the server first, or use the command \
+         line of its version",
+        env!("CARGO_PKG_VERSION")
+    )]
+    OlderServer {
+        /// Address of the server, with user and password hidden.
+        server: String,
+    },
     /// The client cannot read the server's response.
     #[error("unexpected response to {path}; client and server may have different versions: {reason}")]
     Unexpected {
@@ -96,6 +106,16 @@ impl Error {
         matches!(self, Self::Refused(refusal) if refusal.body.kind.rsplit(':').next() == Some(code))
     }
 
+    /// Checks whether one of Marea's services has sent the error, and not a proxy in front of them.
+    pub fn is_from_marea(&self) -> bool {
+        matches!(self, Self::Refused(refusal) if refusal.body.kind.starts_with("urn:marea:problem:"))
+    }
+
+    /// Checks whether the command line is too new or too old for the server.
+    pub fn is_wrong_version(&self) -> bool {
+        matches!(self, Self::OlderServer { .. }) || self.has_code("client-too-new") || self.has_code("client-too-old")
+    }
+
     /// Checks whether the same request may succeed later. Despite the error, the server may already have carried it
     /// out.
     pub fn is_temporary(&self) -> bool {
@@ -103,7 +123,7 @@ impl Error {
             // During an upgrade, the response may come from another version or from a proxy.
             Self::Unreachable { .. } | Self::Unexpected { .. } => true,
             Self::Refused(refusal) => matches!(refusal.body.status, 408 | 429 | 500..=599),
-            Self::Server { .. } | Self::Name { .. } | Self::Token => false,
+            Self::Server { .. } | Self::Name { .. } | Self::Token | Self::OlderServer { .. } => false,
         }
     }
 
@@ -112,7 +132,11 @@ impl Error {
         match self {
             Self::Unreachable { .. } => true,
             Self::Refused(refusal) => matches!(refusal.body.status, 429 | 502 | 503 | 504),
-            Self::Server { .. } | Self::Name { .. } | Self::Token | Self::Unexpected { .. } => false,
+            Self::Server { .. }
+            | Self::Name { .. }
+            | Self::Token
+            | Self::OlderServer { .. }
+            | Self::Unexpected { .. } => false,
         }
     }
 }

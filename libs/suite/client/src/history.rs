@@ -37,12 +37,9 @@ impl Client {
         }
     }
 
-    /// Returns the tasks that follow a repository; none if the server is too old to list them.
+    /// Returns the tasks that follow a repository.
     pub async fn list_follows(&self) -> Result<Vec<FollowedTask>, Error> {
-        match self.get_json(self.build_url(&["yaml", "-", "follows"], &[])?).await {
-            Err(error) if error.status() == Some(404) => Ok(vec![]),
-            answer => answer,
-        }
+        self.get_json(self.build_url(&["yaml", "-", "follows"], &[])?).await
     }
 
     /// Reports a check of a task's repository.

@@ -78,6 +78,8 @@ pub struct Client {
     retry_time: Duration,
     /// True once a response has had [`SIMULATED_HEADER`].
     is_simulated: Arc<AtomicBool>,
+    /// See [`Client::for_command_line`].
+    is_command_line: bool,
 }
 
 impl Client {
@@ -107,6 +109,7 @@ impl Client {
             token,
             retry_time: Duration::ZERO,
             is_simulated: Arc::default(),
+            is_command_line: false,
         })
     }
 
@@ -120,6 +123,13 @@ impl Client {
     #[must_use]
     pub fn with_token(&self, token: Option<String>) -> Self {
         Self { token, ..self.clone() }
+    }
+
+    /// Returns a client whose requests fail if its version does not fit the server's. Services use none, because they
+    /// run beside the previous version while their pods are replaced.
+    #[must_use]
+    pub fn for_command_line(self) -> Self {
+        Self { is_command_line: true, ..self }
     }
 
     /// Returns the caller's token.
@@ -177,7 +187,7 @@ fn hide_credentials(address: &str) -> String {
 fn build_http_client(url: &Url, silence: Option<Duration>) -> Result<reqwest::Client, Error> {
     tls::install_tls();
     let mut builder = reqwest::Client::builder()
-        .user_agent(concat!("marea/", env!("CARGO_PKG_VERSION")))
+        .user_agent(concat!("marea-client/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(CONNECT_TIMEOUT)
         .redirect(reqwest::redirect::Policy::none());
     if let Some(silence) = silence {

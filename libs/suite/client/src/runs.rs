@@ -108,8 +108,7 @@ impl Client {
         self.request_json(Method::POST, self.build_url(&["swj", task, "stop"], &[])?, |r| r).await
     }
 
-    /// Returns the progress of a computation; `None` if the task runs no command over pieces, or the server is too old
-    /// for that.
+    /// Returns the progress of a computation; `None` if the task runs no command over pieces.
     pub async fn get_progress(&self, task: &str) -> Result<Option<RunStatus>, Error> {
         match self.get_json(self.build_url(&["swj", task, "progress"], &[])?).await {
             Err(error) if error.status() == Some(404) => Ok(None),

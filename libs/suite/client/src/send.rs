@@ -25,7 +25,8 @@ impl Client {
         url: &Url,
         complete: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, Error> {
-        self.retry_transient(|| self.send_once(complete(self.http.request(method.clone(), url.clone())), url)).await
+        self.retry_transient(|| self.send_once(complete(self.http.request(method.clone(), url.clone())), method, url))
+            .await
     }
 
     /// As [`Client::send`], but reads the whole body and also retries when the connection is lost while reading.
@@ -36,7 +37,8 @@ impl Client {
         complete: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Vec<u8>, Error> {
         self.retry_transient(|| async {
-            let response = self.send_once(complete(self.http.request(method.clone(), url.clone())), url).await?;
+            let response =
+                self.send_once(complete(self.http.request(method.clone(), url.clone())), method, url).await?;
             response.bytes().await.map(Vec::from).map_err(|e| self.unreachable(&e))
         })
         .await
@@ -63,18 +65,30 @@ impl Client {
         }
     }
 
-    async fn send_once(&self, request: RequestBuilder, url: &Url) -> Result<Response, Error> {
-        let request = match &self.token {
-            Some(token) => request.bearer_auth(token),
-            None => request,
-        };
+    async fn send_once(&self, mut request: RequestBuilder, method: &Method, url: &Url) -> Result<Response, Error> {
+        if let Some(token) = &self.token {
+            request = request.bearer_auth(token);
+        }
+        if self.is_command_line {
+            request = request.header(header::USER_AGENT, concat!("marea/", env!("CARGO_PKG_VERSION")));
+        }
+
         let response = request.send().await.map_err(|e| self.unreachable(&e))?;
         if response.headers().contains_key(SIMULATED_HEADER) {
             self.is_simulated.store(true, Ordering::Relaxed);
         }
+
+        let is_older = self.is_command_line && may_be_from_older_server(&response);
+        let older_server = || Error::OlderServer { server: self.server() };
         match response.status() {
+            // A write that has succeeded is not reported as a failure.
+            status if status.is_success() && is_older && method.is_safe() => Err(older_server()),
             status if status.is_success() => Ok(response),
-            status => Err(read_refusal(status, url, response).await),
+            status => match read_refusal(status, url, response).await {
+                // A gateway may send errors of its own.
+                error if is_older && error.is_from_marea() && !error.is_temporary() => Err(older_server()),
+                error => Err(error),
+            },
         }
     }
 
@@ -119,6 +133,13 @@ impl Client {
         }
         Error::Unreachable { server, reason }
     }
+}
+
+/// Returns true if a response looks like Marea's, which forbids sniffing, but does not name a version.
+fn may_be_from_older_server(response: &Response) -> bool {
+    let headers = response.headers();
+    let is_json = headers.get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().ends_with(b"json"));
+    is_json && headers.contains_key(header::X_CONTENT_TYPE_OPTIONS) && !headers.contains_key("x-marea-server")
 }
 
 fn retry_after(error: &Error) -> Option<Duration> {

@@ -246,12 +246,10 @@ impl Client {
         .await
     }
 
-    /// Returns the last healthy revision that differs from the latest one. A server before 0.6.0 cannot compare them.
-    pub async fn find_previous_revision(&self, status: &TaskStatus) -> Result<Option<Revision>, Error> {
-        match self.get_json(self.build_url(&["yaml", &status.id.to_string(), "previous"], &[])?).await {
-            Err(error) if error.status() == Some(404) => Ok(task_model::undo::find_last_healthy_revision(status)),
-            answer => answer.map(|PreviousRevision { revision }| revision),
-        }
+    /// Returns the last healthy revision that differs from the latest one.
+    pub async fn find_previous_revision(&self, task: &str) -> Result<Option<Revision>, Error> {
+        let PreviousRevision { revision } = self.get_json(self.build_url(&["yaml", task, "previous"], &[])?).await?;
+        Ok(revision)
     }
 
     /// Returns a revision as JSON; `None`: the latest one.

@@ -248,32 +248,6 @@ async fn a_board_is_returned_once_it_has_changed() {
     assert_eq!(client.wait_for_versions(&selection, &first.tag, wait).await.expect("answered"), None);
 }
 
-#[tokio::test]
-async fn pods_of_older_servers_have_no_owner() {
-    let body = r#"{"summary":"","objects":[{"namespace":"shop","api_version":"apps/v1","kind":"Deployment","name":"web",
-        "health":"healthy","pods":[{"name":"web-1","phase":"Running","node":"","reason":"","message":""}],"events":[]}]}"#;
-    let server = serve(Router::new().route("/status/{id}/why", get(move || async move { body }))).await;
-    let client = Client::new(&server, None).expect("an address");
-    let objects = client.get_pods("shop").await.expect("read");
-    assert_eq!(
-        (objects[0].status.object.to_string().as_str(), objects[0].pods[0].owner.as_str()),
-        ("Deployment/web", "")
-    );
-}
-
-#[tokio::test]
-async fn a_comparison_from_the_first_release_is_read_and_written_unchanged() {
-    let body = r#"{"agrees":false,"moving":true,
-        "ledger":{"batches":3,"counted":5,"duplicate":1,"conflicting":0,"over_limit":0,"dead":0},
-        "counters":{"batches":2,"counted":4,"duplicate":1,"conflicting":0,"over_limit":0,"dead":0},
-        "logged":5,"logged_over_limit":0,"expires":false,
-        "differences":[{"counter":["bands","A"],"ledger":5,"counters":4}]}"#;
-    let server = serve(Router::new().route("/contests/{contest}/verify", post(move || async move { body }))).await;
-    let result = Client::new(&server, None).expect("an address").verify("bands").await.expect("read");
-    let sent: Value = serde_json::from_str(body).expect("JSON");
-    assert_eq!(json!(result), sent);
-}
-
 /// Returns a client of a server that answers every request with this body.
 async fn answer_with(body: Value) -> Client {
     let server = serve(Router::new().fallback(move |_request: Bytes| async move { axum::Json(body) })).await;
@@ -304,13 +278,12 @@ async fn values_of_newer_servers_are_passed_on() {
 }
 
 #[tokio::test]
-async fn missing_and_unknown_fields_are_tolerated() {
-    let client = answer_with(json!({ "state": "closed", "accepted": 2, "tasks": [], "rules": [], "new": 1 })).await;
-    assert!(client.set_gate("bands", false, None).await.expect("read").gate.steps.is_empty());
+async fn unknown_fields_are_tolerated() {
+    let client =
+        answer_with(json!({ "accepted": 2, "ids": [], "tasks": [], "rules": [], "problems": [], "new": 1 })).await;
     assert_eq!(client.cast("bands", vec![]).await.expect("read").accepted, 2);
     assert_eq!(client.list_tasks(TaskFilter::default(), None, 1).await.expect("read").next, None);
     assert!(client.scaling_rules().await.expect("read").problems.is_empty());
-    assert!(client.plan_changes(None, &Upload::default()).await.expect("read").changes.is_empty());
 }
 
 #[tokio::test]

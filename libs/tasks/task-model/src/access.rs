@@ -101,13 +101,13 @@ pub struct Tenant {
     #[serde(default)]
     pub max_tasks: u32,
     /// Maximum number of queues of a task on the RabbitMQ for tasks.
-    #[serde(default = "default_max_queues", skip_serializing_if = "is_default_max_queues")]
+    #[serde(default = "default_max_queues")]
     pub max_queues: u32,
     /// Maximum total size of the messages in one of these queues, in bytes.
-    #[serde(default = "default_max_queue_bytes", skip_serializing_if = "is_default_max_queue_bytes")]
+    #[serde(default = "default_max_queue_bytes")]
     pub max_queue_bytes: u64,
     /// Maximum total size of the uploads and outputs of the tenant's computations, in bytes.
-    #[serde(default = "default_max_storage_bytes", skip_serializing_if = "is_default_max_storage_bytes")]
+    #[serde(default = "default_max_storage_bytes")]
     pub max_storage_bytes: u64,
     /// Cost in a calendar month from which new tasks and runs are refused, in the currency of the prices.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -132,24 +132,6 @@ fn default_max_queue_bytes() -> u64 {
 
 fn default_max_storage_bytes() -> u64 {
     100 << 30
-}
-
-// The defaults of these three fields are not stored, because replicas of earlier versions refuse records with fields that
-// they do not know.
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_default_max_queues(queues: &u32) -> bool {
-    *queues == default_max_queues()
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_default_max_queue_bytes(bytes: &u64) -> bool {
-    *bytes == default_max_queue_bytes()
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_default_max_storage_bytes(bytes: &u64) -> bool {
-    *bytes == default_max_storage_bytes()
 }
 
 impl Tenant {

@@ -1,8 +1,8 @@
 //! Messages of the HTTP interface for tasks and administration, which services write and the client reads.
 //!
-//! The doc comments of the messages are their descriptions in the OpenAPI document. A client may talk to an older or a
-//! newer server, so a field that it can do without has a default, even if the document requires it. Where a message has
-//! a type parameter, the client chooses a type that keeps values which this version does not know.
+//! The doc comments of the messages are their descriptions in the OpenAPI document. A client may talk to a newer
+//! server. Where a message has a type parameter, the client chooses a type that keeps values which this version does
+//! not know.
 
 mod admin;
 mod explanation;
@@ -20,9 +20,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use admin::{
-    AuditEntry, AuditPage, CreatedToken, DeadLetter, NamespaceState, QuotaUse, TenantUse, TokenRequest, UpgradeState,
-};
+pub use admin::{AuditEntry, AuditPage, CreatedToken, DeadLetter, NamespaceState, QuotaUse, TenantUse, TokenRequest};
 pub use explanation::{Explanation, ObjectPods, PodStatus};
 pub use follow::{FollowReport, FollowStatus, FollowedTask};
 pub use history::{FileComparison, HistoryEntry, HistoryPage, ImageChange, describe_image_change};
@@ -52,8 +50,7 @@ pub struct Accepted {
     /// task was already deleted.
     pub state: State,
     /// Related resources.
-    #[serde(default)]
-    #[cfg_attr(feature = "openapi", schema(value_type = Links, required = true))]
+    #[cfg_attr(feature = "openapi", schema(value_type = Links))]
     pub links: BTreeMap<String, String>,
 }
 

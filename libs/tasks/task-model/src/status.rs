@@ -146,7 +146,7 @@ pub struct RevisionStatus {
 
 impl RevisionStatus {
     /// Describes a revert, for example as `revert to revision 2`. Returns `None` for other commands, and for reverts in
-    /// responses of earlier versions, which do not name the revision.
+    /// stored facts that do not name the revision.
     pub fn describe_revert(&self) -> Option<String> {
         let to = self.to?;
         Some(match self.rotate_credentials {

@@ -26,7 +26,7 @@ impl Records {
     }
 
     /// Returns the tasks of all tenants whose deletion may have begun since then. `None` if that is too long ago, or if
-    /// there are too many. Versions up to 0.6.0 write no entries.
+    /// there are too many.
     pub async fn list_deletions(&self, since: Timestamp) -> Result<Option<Vec<TaskId>>, Error> {
         if Timestamp::now().duration_since(since) > READ_TIME {
             return Ok(None);

@@ -11,7 +11,7 @@
 //! _versions/<tenant>/<service>/<number>    _expiries/<second>/<tenant>/<id>/<revision>    _follows/<tenant>/<id>
 //! _notify/receivers|secrets|attempts/<tenant>/<receiver>    _notify/contests/<round>    _announced/<tenant>/<id>
 //! _purged/<id>    _kept/<tenant>/<id>    _access/deleted/<tenant>    _access/revoked-of/<tenant>/<token id>
-//! _changes/<group>    _upgrades/<version>    _usage-running/<day>/<writer>
+//! _changes/<group>    _upgrades/format    _usage-running/<day>/<writer>
 //! _deletions/<second>-<id>
 //! ```
 //!
@@ -41,7 +41,6 @@ mod secrets;
 mod sweep;
 mod task_keys;
 mod tasks;
-mod upgrade;
 mod usage;
 mod version_histories;
 

@@ -5,7 +5,12 @@ use std::{
     process::Command,
 };
 
-/// Returns the folder with the data and the interfaces of a released version.
+/// Commits of all releases, one for each stored format.
+pub const RELEASES: [&str; 7] = ["d982ea0", "c98bb28", "2d3e3171", "7afdc0a7", "70dba836", "7d283e80", LAST_RELEASE];
+/// The release whose names must keep working.
+pub const LAST_RELEASE: &str = "e4e3bf6c";
+
+/// Returns the folder with the data of a released version.
 pub fn locate_version(version: &str) -> PathBuf {
     crate::workspace().join("services/marea/tests/released").join(version)
 }

@@ -33,6 +33,7 @@ mod process;
 mod rabbitmq;
 mod reaper;
 mod redis;
+mod released_names;
 mod s3;
 mod service;
 pub mod shared;
@@ -62,6 +63,7 @@ pub use programs::{
 };
 pub use rabbitmq::{BrokerOperator, QueueDepth, RabbitMq, TlsListener};
 pub use redis::{RedisCluster, RedisServer, SlotMove};
+pub use released_names::check_released_names;
 pub use s3::S3;
 pub use service::{Service, binary};
 pub use testkit_base::{compare_speed, corpus, processes, require_linux, workspace};

@@ -1,4 +1,4 @@
-//! Pages of the manual and other files that tests generate, and names that users rely on.
+//! Pages of the manual and other files that tests generate, and names that stored data relies on.
 
 use std::{collections::BTreeSet, env, fs};
 
@@ -30,7 +30,7 @@ pub fn check_file(path: &str, generated: &[u8]) {
     );
 }
 
-/// Checks that every name that users could rely on is still there. `path` lists them, one per line; with `BLESS=1` new
+/// Checks that every name that was ever stored is still there. `path` lists them, one per line; with `BLESS=1` new
 /// names are added, and none is ever removed.
 ///
 /// # Panics
@@ -40,7 +40,7 @@ pub fn check_names(path: &str, names: &BTreeSet<String>) {
     let listed = fs::read_to_string(&path).unwrap_or_default();
     let mut listed: BTreeSet<String> = listed.lines().map(str::to_owned).collect();
     let gone = listed.difference(names).collect::<Vec<_>>();
-    assert!(gone.is_empty(), "users rely on these names, which must keep working: {gone:#?}");
+    assert!(gone.is_empty(), "stored data has these names, which must keep working: {gone:#?}");
     if env::var_os("BLESS").is_some() {
         listed.extend(names.iter().cloned());
         let text: String = listed.iter().map(|name| format!("{name}\n")).collect();

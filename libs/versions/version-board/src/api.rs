@@ -7,7 +7,6 @@ use crate::{Name, ReportEffect, ServiceRow};
 
 /// A service in all environments, with its workloads.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = ServiceDetail)]
 pub struct ServiceVersions {
     /// Row of the board.
     #[serde(flatten)]
@@ -18,7 +17,6 @@ pub struct ServiceVersions {
 
 /// Workload of a service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = WorkloadDetail)]
 pub struct ServiceWorkload {
     /// Environment.
     pub environment: Name,
@@ -40,7 +38,6 @@ pub struct ServiceWorkload {
 
 /// Effect of a report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = ReportAnswer)]
 pub struct ReportReceipt {
     /// Service.
     pub service: Name,

@@ -101,13 +101,11 @@ fn list_ballot_queries() -> Vec<(Measure, &'static str, String)> {
     };
     // `irate` covers only the last two scrapes. A minute would mix the sizes of waiting and of counted batches.
     let irate = |metric| format!("irate({})", select_window(metric, ""));
-    // Replicas of an older release have only the second metric.
-    let batches = ["ingest_batch_messages_total", "ingest_batch_size_count"].map(irate).join(" or ");
     let dead_letters = r#"max({__name__=~"rabbitmq_(detailed_)?queue_messages", queue=~".*marea\\.dead-letter"})"#;
     vec![
         (Measure::Accepted, BALLOTS, sum("ingest_ballots_total", r#"outcome="accepted""#, "ingest")),
         (Measure::Counted, BALLOTS, sum("tally_finished_ballots_total", r#"outcome="counted""#, "tally")),
-        (Measure::Batches, BALLOTS, format!("sum({batches})")),
+        (Measure::Batches, BALLOTS, format!("sum({})", irate("ingest_batch_messages_total"))),
         (Measure::BatchedBallots, BALLOTS, format!("sum({})", irate("ingest_batch_size_sum"))),
         (Measure::Depth, DEAD_LETTERS, dead_letters.to_owned()),
     ]

@@ -27,7 +27,6 @@ use crate::lifecycle::live::live_revision_number;
 
 /// Identifies a task to explain.
 #[derive(Deserialize, ToSchema)]
-#[schema(as = Which)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TaskReference {
     #[schema(value_type = String)]

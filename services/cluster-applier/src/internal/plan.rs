@@ -26,7 +26,6 @@ use crate::{inventory::read_inventory, owner_lookup::create_owner_lookup, unprun
 
 /// Request for a plan.
 #[derive(Deserialize, ToSchema)]
-#[schema(as = PlanQuestion)]
 pub(super) struct PlanRequest {
     tenant: Tenant,
     /// Id of the task, if it exists.
@@ -50,7 +49,6 @@ pub(super) struct PlanRequest {
 
 /// Dry run of a revision.
 #[derive(Default, Serialize, ToSchema)]
-#[schema(as = PlanAnswer)]
 pub(super) struct PlanResponse {
     #[serde(flatten)]
     plan: DryRunResult,

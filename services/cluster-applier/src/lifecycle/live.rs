@@ -163,7 +163,7 @@ fn may_be_undone(command: &Command, rendered: &Rendered, outcome: &Outcome) -> b
     (reverts && outcome.live.is_some()) || is_computation
 }
 
-/// Returns true if a stale writer, or an older version of this service, changed an existing object. Missing objects do
+/// Returns true if a stale writer changed an existing object. Missing objects do
 /// not count: after a command has ended, a deleted object alone is no reason to apply the revision again.
 ///
 /// An object is due only if its dependencies are ready and its spec-hash annotation is not that of the revision. Every

@@ -26,8 +26,6 @@ const STANDBY_DELAY: SignedDuration = SignedDuration::from_mins(1);
 pub(super) enum WriteMode {
     /// Pages in which pods have started or ended, and one record with the times of all running pods.
     Changes,
-    /// Also the pages with running pods, because 0.6.0 does not read that record.
-    WholePages,
     /// Starts and ends after a delay, because another replica has the turn.
     Standby,
     /// All outdated pages, because the process stops.
@@ -171,7 +169,6 @@ impl Page {
         match (mode, self.changed) {
             (WriteMode::Standby, Some(changed)) => now.duration_since(changed) >= STANDBY_DELAY,
             (WriteMode::Last, _) | (_, Some(_)) => true,
-            (WriteMode::WholePages, None) => self.has_old_times(now),
             (WriteMode::Changes | WriteMode::Standby, None) => day < find_day(now),
         }
     }

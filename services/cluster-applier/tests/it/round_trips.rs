@@ -98,9 +98,7 @@ impl Pipeline {
             .map(|service| {
                 let records = Records::new(blobs.clone());
                 let access = Access::allow_local(records.clone(), Tenant::local());
-                let context = Context::new(service, bus.clone(), records, states.clone(), access);
-                context.upgrade.mark_finished();
-                context
+                Context::new(service, bus.clone(), records, states.clone(), access)
             });
 
         let sandbox = Sandbox::new(sandbox::Options::default());

@@ -9,7 +9,6 @@ use axum::{
     response::{IntoResponse as _, Redirect, Response},
 };
 use client::{Client, Error, Lines};
-use contests::standings::StandingsWithHistory;
 use jiff::Timestamp;
 use maud::Markup;
 use serde::Deserialize;
@@ -48,23 +47,9 @@ pub(super) fn hash_live_part(live: &Markup) -> String {
     format!("{:016x}", hasher.finish())
 }
 
-/// Opens the stream of standings with their history. Servers of older versions refuse to send the history.
+/// Opens the stream of standings with their history.
 pub(super) async fn open_standings(client: &Client, name: &str) -> Result<Lines, Error> {
-    match client.standings_stream(name, &[TOP_ROWS, ("history", "true")]).await {
-        Err(error) if error.status() == Some(400) => client.standings_stream(name, &[TOP_ROWS]).await,
-        opened => opened,
-    }
-}
-
-/// Reads the current standings, without their history from servers of older versions.
-async fn read_standings(client: &Client, name: &str) -> Result<StandingsWithHistory, Error> {
-    match client.standings_with_history(name, &[TOP_ROWS]).await {
-        Err(error) if error.status() == Some(400) => {
-            let standings = client.standings(name, &[TOP_ROWS]).await?;
-            Ok(StandingsWithHistory { standings, warning: None, history: None })
-        }
-        read => read,
-    }
+    client.standings_stream(name, &[TOP_ROWS, ("history", "true")]).await
 }
 
 impl ConsoleService {
@@ -77,7 +62,8 @@ impl ConsoleService {
 }
 
 async fn read_page(client: &Client, name: &str, asked: &ContestQuery) -> Result<ContestPage, Error> {
-    let (defined, read) = tokio::try_join!(client.contest_defined(name), read_standings(client, name))?;
+    let (defined, read) =
+        tokio::try_join!(client.contest_defined(name), client.standings_with_history(name, &[TOP_ROWS]))?;
     let (_, definition) = defined;
     let mut page = ContestPage {
         definition,

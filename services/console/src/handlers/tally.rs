@@ -77,9 +77,7 @@ async fn read_rows(
     let top = ROWS_PER_PAGE.to_string();
     loop {
         let offset = number.saturating_mul(ROWS_PER_PAGE).min(u32::MAX as usize).to_string();
-        // Older servers refuse an offset.
-        let query: Vec<_> =
-            [("tally", tally), ("top", &top)].into_iter().chain((number > 0).then_some(("offset", &*offset))).collect();
+        let query = [("tally", tally), ("top", &top), ("offset", &offset)];
         let standings = client.standings(name, &query).await?;
         let last = standings.tallies.get(tally).map_or(0, |ranking| ranking.total.saturating_sub(1) / ROWS_PER_PAGE);
         if number <= last {

@@ -77,8 +77,7 @@ impl ContestPage {
     pub(super) fn hides_standings(&self) -> bool {
         let may_be_public =
             self.layout.is_bare() || (self.layout == ContestLayout::Page && self.definition.has_reveal());
-        // An older server does not say that they are hidden.
-        may_be_public && (self.standings.hidden || self.definition.hides_standings(self.standings.state, Some(1)))
+        may_be_public && self.standings.hidden
     }
 
     fn find_tally<'a>(&'a self, rules: &'a Tally) -> Option<TitledTally<'a>> {

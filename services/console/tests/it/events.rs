@@ -45,10 +45,12 @@ async fn an_interrupted_stream_resumes_where_it_stopped() {
 #[tokio::test]
 async fn a_new_pod_appears_although_the_task_keeps_its_version() {
     let mut worker = json!(task().objects[1]);
-    worker["pods"] = json!([{ "name": "worker-new", "owner": "ReplicaSet/worker-5d4f", "phase": "Pending" }]);
+    worker["pods"] = json!([{ "name": "worker-new", "owner": "ReplicaSet/worker-5d4f", "phase": "Pending",
+        "ready": false, "node": "", "reason": "", "message": "" }]);
+    worker["events"] = json!([]);
     let api = Router::new()
         .route("/status/{id}", get(async || Json(task())))
-        .route("/status/{id}/why", get(async move || Json(json!({ "objects": [worker] }))));
+        .route("/status/{id}/why", get(async move || Json(json!({ "summary": "", "objects": [worker] }))));
     let page = serve(page(serve(api).await, CancellationToken::new())).await;
 
     let response = http().get(format!("{page}/tasks/{ID}/events?after=7")).send().await.expect("answered");

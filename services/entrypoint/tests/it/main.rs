@@ -16,5 +16,4 @@ mod quota;
 mod read;
 mod sessions;
 mod submit;
-mod upgrade;
 mod usage;

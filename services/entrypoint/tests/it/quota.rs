@@ -99,7 +99,6 @@ async fn a_tenant_is_not_deleted_while_it_has_the_task_of_a_repeated_request() {
 #[tokio::test]
 async fn the_check_of_the_limit_reads_only_tasks_whose_deletion_has_begun() {
     let harness = Harness::new().await;
-    harness.context.upgrade.mark_finished();
     let (tenant, token) = harness.create_tenant("acme", &[Scope::Write]).await;
     let first = submit_task(&harness, &token).await;
     for _ in 1..50 {
@@ -119,9 +118,8 @@ async fn the_check_of_the_limit_reads_only_tasks_whose_deletion_has_begun() {
 }
 
 #[tokio::test]
-async fn the_limit_agrees_with_a_recount_while_other_replicas_and_versions_change_tasks() {
+async fn the_limit_agrees_with_a_recount_while_other_replicas_change_tasks() {
     const LIMIT: usize = 4;
-    const UPGRADE_STEP: u8 = 60;
     let harness = Harness::new().await;
     let records = &harness.context.records;
     let (tenant, token) = harness.create_tenant("acme", &[Scope::Write]).await;
@@ -131,9 +129,6 @@ async fn the_limit_agrees_with_a_recount_while_other_replicas_and_versions_chang
     let mut deleting = Vec::<Command>::new();
 
     for step in 0..=u8::MAX {
-        if step == UPGRADE_STEP {
-            harness.context.upgrade.mark_finished();
-        }
         let count = running.len() + deleting.len();
         match Sha256::digest([step])[0] % 5 {
             0 if count <= LIMIT => running.push(store_older_task(&harness, &first, SignedDuration::ZERO).await),
@@ -141,9 +136,6 @@ async fn the_limit_agrees_with_a_recount_while_other_replicas_and_versions_chang
                 let deletion = Command { revision: 2, action: Action::Delete, ..running.remove(0) };
                 assert!(records.create_command(&deletion).await.expect("stored"));
                 deleting.push(deletion);
-                if step < UPGRADE_STEP {
-                    records.blobs().delete_folder("_deletions/").await.expect("as in 0.6.0");
-                }
             }
             2 if !deleting.is_empty() => {
                 let outcome = task_history::create_outcome(Ending::RolledBack);

@@ -135,9 +135,6 @@ async fn the_service_provides_documentation_and_health_checks() {
 #[tokio::test]
 async fn only_a_small_task_without_secrets_is_copied_into_its_message() {
     let harness = Harness::new().await;
-    harness.submit("").await;
-
-    harness.context.upgrade.mark_finished();
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\nstringData: {k: password}\n";
     for file in [secret.to_owned(), format!("{CONFIG_MAP}# {}\n", "x".repeat(9_000)), CONFIG_MAP.to_owned()] {
         assert_eq!(send(harness.post("", file)).await.0, 202);
@@ -146,5 +143,5 @@ async fn only_a_small_task_without_secrets_is_copied_into_its_message() {
     let published = harness.bus.published.lock();
     let copied: Vec<_> =
         published.iter().map(|message| message.headers.contains_key(task_history::COMMAND_HEADER)).collect();
-    assert_eq!(copied, [false, false, false, true]);
+    assert_eq!(copied, [false, false, true]);
 }

@@ -107,12 +107,12 @@ impl ActiveContests {
             last_began = began;
 
             let deadline = began + ATTEMPT_TIMEOUT;
-            let (read, failure) = if last_read.is_some() && self.upgrade.is_finished() {
+            let (read, failure) = if last_read.is_some() {
                 let read = self.read_catalog(last_read.as_ref()).await;
                 let failure = self.read_gates(read.as_ref(), deadline).await;
                 (read, failure)
             } else {
-                // The gates do not wait for a catalog that is slow, or that lacks the writes of 0.6.0.
+                // The gates do not wait for a catalog that is slow.
                 tokio::join!(self.read_catalog(last_read.as_ref()), self.read_gates(None, deadline))
             };
             last_read = read;
@@ -194,7 +194,7 @@ impl ActiveContests {
     }
 
     fn find_version(&self, catalog: &Catalog, contest: &ActiveContest) -> RecordsVersion {
-        catalog.find_version(&contest.definition.name, self.upgrade.is_finished())
+        catalog.find_version(&contest.definition.name)
     }
 
     /// Reads the gates and returns the last error. Starts no further read if the store fails, because each would wait

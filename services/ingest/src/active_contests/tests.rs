@@ -1,6 +1,5 @@
 use blobs::{Blobs, embedded::EmbeddedBlobs};
 use contest_records::{CatalogChange, OrganizedContest};
-use contests::Gate;
 use embedded::Database;
 use messaging::embedded::EmbeddedBus;
 use testkit_blobs::RecordedBlobs;
@@ -13,15 +12,15 @@ async fn open_store() -> Arc<dyn Blobs> {
 }
 
 async fn create_with_samples() -> ActiveContests {
-    create_in_store(open_store().await, Upgrade::finished()).await
+    create_in_store(open_store().await).await
 }
 
-async fn create_in_store(store: Arc<dyn Blobs>, upgrade: Upgrade) -> ActiveContests {
+async fn create_in_store(store: Arc<dyn Blobs>) -> ActiveContests {
     let database = Database::open_temporary().unwrap();
     let records = ContestRecords::new(store);
     let bus = Arc::new(EmbeddedBus::open(database).await.unwrap());
     let settings = BatchSettings { in_flight: 1, votes_queues: 1, other_queues: 1, slots: 1 };
-    ActiveContests::new(records, upgrade, Arc::new(GroupCommit::new(bus, settings)), None, true, "key".into())
+    ActiveContests::new(records, Arc::new(GroupCommit::new(bus, settings)), None, true, "key".into())
 }
 
 #[tokio::test]
@@ -109,19 +108,15 @@ async fn wait_for_gate(contests: &ActiveContests) -> u32 {
 }
 
 #[tokio::test]
-async fn quiet_gates_are_not_read_after_the_upgrade_and_the_next_check_finds_every_command() {
+async fn quiet_gates_are_not_read_and_the_next_check_finds_every_command() {
     let store = open_store().await;
     let recorded = RecordedBlobs::new(store.clone());
-    let upgrade = Upgrade::open();
-    let contests = create_in_store(recorded.clone(), upgrade.clone()).await;
+    let contests = create_in_store(recorded.clone()).await;
     contests.refresh_contests().await;
 
     let commands = async {
         wait_for_gate(&contests).await;
-        wait_for_gate(&contests).await;
-        // As 0.6.0 writes it.
-        store.create_json("_contests/bands/gates/000001", &Gate::default()).await.unwrap();
-        upgrade.mark_finished();
+        ContestRecords::new(store.clone()).change_gate("bands", |_| Ok::<_, ()>(())).await.unwrap();
         assert_eq!(wait_for_gate(&contests).await, 1);
 
         let reads_only_catalog = async || {

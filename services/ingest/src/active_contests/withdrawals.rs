@@ -10,7 +10,7 @@ use std::{
 };
 
 use blobs::Error;
-use bootstrap::{Upgrade, state_log::LoggedContest};
+use bootstrap::state_log::LoggedContest;
 use contest_records::{Catalog, ContestRecords, RecordsVersion};
 use contests::{gate::ContestState, round::strip_round};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -68,7 +68,6 @@ impl Withdrawals {
     pub(super) async fn update_marks(
         &self,
         records: &ContestRecords,
-        upgrade: &Upgrade,
         PresentContests { in_force, resting, catalog }: PresentContests<'_>,
         in_doubt: impl Fn(&str) -> bool,
     ) -> Result<(), Error> {
@@ -90,7 +89,6 @@ impl Withdrawals {
             marks.retain(|name, _| !catalog.is_deleted(name));
         }
         self.versions.lock().retain(|name, _| in_force.contains(name));
-        let is_upgraded = upgrade.is_finished();
 
         let restore = async |name: &String| {
             let edition = catalog.find_edition(name);
@@ -98,7 +96,7 @@ impl Withdrawals {
                 records.in_edition(edition).restore_contest(name).await?;
             }
             self.set_mark(&edition.qualify(name), Mark::Absent);
-            self.versions.lock().insert(name.clone(), catalog.find_version(name, is_upgraded));
+            self.versions.lock().insert(name.clone(), catalog.find_version(name));
             Ok::<_, Error>(())
         };
 
@@ -127,7 +125,7 @@ impl Withdrawals {
         let may_have_mark =
             |name: &&String| self.find_mark(&catalog.find_edition(name).qualify(name)) != Some(Mark::Absent);
         let loaded = in_force.iter().filter(|name| {
-            (checks_others && self.has_changed(name, catalog.find_version(name, is_upgraded))) || may_have_mark(name)
+            (checks_others && self.has_changed(name, catalog.find_version(name))) || may_have_mark(name)
         });
         let restored: Vec<String> = loaded.chain(resting.iter().filter(may_have_mark)).cloned().collect();
         stream::iter(&restored).map(restore).buffer_unordered(CONCURRENT_CALLS).try_collect::<()>().await?;

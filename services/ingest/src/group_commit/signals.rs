@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use axum::body::Bytes;
 use contests::audit::Signal;
 use jiff::Timestamp;
 use messaging::{Message, Route, topology::VOTES};
@@ -42,7 +43,6 @@ pub(super) fn create_probe() -> Message {
 }
 
 fn encode_signal(signal: &Signal) -> Message {
-    let id = Uuid::now_v7();
-    let now = Timestamp::now();
-    Message::binary(Signal::EVENT_TYPE, id.to_string(), &signal.to_subject(), now, signal.to_body(id, now).into())
+    let id = Uuid::now_v7().to_string();
+    Message::binary(Signal::EVENT_TYPE, id, &signal.to_subject(), Timestamp::now(), Bytes::new())
 }

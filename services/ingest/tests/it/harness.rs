@@ -219,7 +219,6 @@ impl Harness {
             false => Access::allow_local(records.clone(), Tenant::local()),
         };
         let mut context = Context::new("ingest", bus, records, states, access);
-        context.upgrade.mark_finished();
         context.guard.cors_origins = options.cors;
         let folder = options.folder.as_deref().map(Path::to_string_lossy).unwrap_or_default().into_owned();
         let config = Config { samples: true, draw_key: "key".into(), contests: folder, ..config };

@@ -67,7 +67,8 @@ impl Ingest {
             let Error::Refused(refusal) = refuse(status, "invalid-ballot", &json!([])) else { unreachable!() };
             return Err(Error::Refused(Box::new(Refusal { rejected, ..*refusal })));
         }
-        let answer = json!({"accepted": accepted, "rejections": ballots.len() - accepted, "rejected": rejected});
+        let answer =
+            json!({"accepted": accepted, "ids": [], "rejections": ballots.len() - accepted, "rejected": rejected});
         Ok(serde_json::from_value(answer).unwrap())
     }
 

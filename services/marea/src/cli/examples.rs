@@ -1,7 +1,7 @@
 //! Examples in the help of each command.
 
 /// Commands that have examples.
-pub const COMMANDS: [&str; 41] = [
+pub const COMMANDS: [&str; 40] = [
     "up",
     "apply",
     "run",
@@ -29,7 +29,6 @@ pub const COMMANDS: [&str; 41] = [
     "login",
     "logout",
     "audit-log",
-    "upgrade",
     "check",
     "contest",
     "vote",
@@ -75,7 +74,6 @@ pub fn examples_for(name: &str) -> &'static str {
         "login" => LOGIN,
         "logout" => LOGOUT,
         "audit-log" => AUDIT_LOG,
-        "upgrade" => UPGRADE,
         "check" => CHECK,
         "contest" => CONTEST,
         "vote" => VOTE,
@@ -349,11 +347,6 @@ const AUDIT_LOG: &str = "\
 Examples:
   marea audit-log
   marea audit-log --limit 0 -o json        all changes";
-
-const UPGRADE: &str = "\
-Examples:
-  marea upgrade status
-  marea upgrade finish                     when all services run the new version";
 
 const TENANT: &str = "\
 Examples:

@@ -11,7 +11,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Contests", "contest vote score cast"),
     ("Computations", "run result stop explain clean queue"),
     ("Scaling", "system scaling"),
-    ("Access and administration", "login logout usage token tenant audit-log dead-letter upgrade"),
+    ("Access and administration", "login logout usage token tenant audit-log dead-letter"),
     ("Other commands", "version completion"),
 ];
 

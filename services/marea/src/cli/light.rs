@@ -3,7 +3,7 @@
 use clap::{Arg, Command};
 
 /// Commands that only the full binary has.
-const MISSING_COMMANDS: [&str; 27] = [
+const MISSING_COMMANDS: [&str; 26] = [
     "up",
     "apply",
     "rotate",
@@ -28,7 +28,6 @@ const MISSING_COMMANDS: [&str; 27] = [
     "tenant",
     "token",
     "audit-log",
-    "upgrade",
     "system",
     "doctor",
 ];

@@ -124,7 +124,8 @@ fn another_delete_waits_until_the_blocked_deletion_gets_further() {
     let write_status = |facts: &[Fact]| json!(compute_status(facts).expect("facts")).to_string();
     let delete = |result: Vec<Fact>| -> Ran {
         let (before, after) = (write_status(&blocked_by("waits for a")), write_status(&result));
-        let accepted = json!({"id": id, "name": "shop", "revision": 2, "state": "ROLLING_BACK"}).to_string();
+        let accepted =
+            json!({"id": id, "name": "shop", "revision": 2, "state": "ROLLING_BACK", "links": {}}).to_string();
         let fake = Fake::start(move |(request, _): &Asked, _| match request.as_str() {
             request if request.starts_with("DELETE") => (202, accepted.clone()),
             // The first status after the request is still the earlier one.

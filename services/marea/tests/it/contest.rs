@@ -149,12 +149,12 @@ fn a_contest_file_in_utf_16_is_read_like_any_other() {
 }
 
 #[test]
-fn a_vote_has_the_types_of_the_fields_and_an_id_of_its_own() {
+fn a_vote_has_the_typed_values_and_an_id_of_its_own() {
     let fake = bands(accept_all);
     let ran = run(&fake, &["vote", "name=1989", "album=a=b", "year=1989", "rank=5", "--voter", "me"]);
     assert_eq!(ran.code, 0, "{}", ran.err);
     let sent: Value = serde_json::from_str(&fake.posted()[0]).expect("JSON");
-    assert_eq!((&sent["name"], &sent["album"], &sent["year"]), (&json!("1989"), &json!("a=b"), &json!(1989)));
+    assert_eq!((&sent["name"], &sent["album"], &sent["year"]), (&json!("1989"), &json!("a=b"), &json!("1989")));
     let id = sent["id"].as_str().expect("an id");
     assert!(sent["voter"] == "me" && id.len() == 36 && ran.out.contains(id), "{}", ran.out);
     let wrong = run(&fake, &["score", "bands", "name=x"]);
@@ -190,11 +190,19 @@ fn a_vote_for_a_closed_contest_names_the_command_that_opens_it() {
     assert!(ran.err.contains(" contest open bands`"), "{}", ran.err);
 }
 
+/// Returns the response to a command that opens or closes `bands`. It has no steps unless `fields` has them.
+fn describe_gate(mut fields: Value) -> String {
+    let gate = fields.as_object_mut().expect("an object");
+    gate.insert("contest".to_owned(), json!("bands"));
+    gate.entry("steps").or_insert(json!([]));
+    fields.to_string()
+}
+
 #[test]
 fn opening_and_closing_say_what_applies_now_in_the_chosen_format() {
     let fake = Fake::start(|(_, body): &Asked, _| {
         let state = if body.contains("2999") { "open" } else { "closed" };
-        (200, json!({ "state": state }).to_string())
+        (200, describe_gate(json!({ "state": state })))
     });
     let close = |more: &[&str]| run(&fake, &[&["contest", "close", "bands"], more].concat()).out;
     assert_eq!(close(&["--at", "2999-01-01T00:00:00Z"]), "bands will be closed from 2999-01-01T00:00:00Z\n");
@@ -208,7 +216,7 @@ fn opening_and_closing_say_what_applies_now_in_the_chosen_format() {
 
 #[test]
 fn closing_a_contest_before_its_start_explains_how_to_keep_it_closed() {
-    let answer = json!({ "state": "upcoming", "opens_at": "2999-01-01T00:00:00Z" }).to_string();
+    let answer = describe_gate(json!({ "state": "upcoming", "opens_at": "2999-01-01T00:00:00Z" }));
     let fake = Fake::start(move |_, _| (200, answer.clone()));
     let out = run(&fake, &["contest", "close", "bands"]).out;
     assert!(out.starts_with("bands is closed until 2999-01-01T00:00:00Z, when its file opens it\n"), "{out}");
@@ -218,7 +226,7 @@ fn closing_a_contest_before_its_start_explains_how_to_keep_it_closed() {
 #[test]
 fn closing_a_closed_contest_later_says_that_no_plan_was_stored() {
     let answer =
-        |closed_at: &str| json!({ "state": "closed", "steps": [{ "open": false, "at": closed_at }] }).to_string();
+        |closed_at: &str| describe_gate(json!({ "state": "closed", "steps": [{ "open": false, "at": closed_at }] }));
     let close = |answer: String| {
         let fake = Fake::start(move |_, _| (200, answer.clone()));
         run(&fake, &["contest", "close", "bands", "--at", "2999-01-01T00:00:00Z"]).out
@@ -231,7 +239,7 @@ fn closing_a_closed_contest_later_says_that_no_plan_was_stored() {
 #[test]
 fn opening_a_contest_later_warns_if_it_takes_ballots_before() {
     let open = |answer: Value| {
-        let fake = Fake::start(move |_, _| (200, answer.to_string()));
+        let fake = Fake::start(move |_, _| (200, describe_gate(answer.clone())));
         run(&fake, &["contest", "open", "bands", "--at", "2999-01-01T00:00:00Z"]).out
     };
     let will_open = "bands will be open from 2999-01-01T00:00:00Z\n";
@@ -246,7 +254,7 @@ fn opening_a_contest_later_warns_if_it_takes_ballots_before() {
 #[test]
 fn opening_a_contest_names_the_planned_close_that_it_removes() {
     let planned = json!({ "open": false, "at": "2999-01-01T00:00:00Z" });
-    let answer = json!({ "state": "open", "removed_steps": [planned] }).to_string();
+    let answer = describe_gate(json!({ "state": "open", "removed_steps": [planned] }));
     let fake = Fake::start(move |_, _| (200, answer.clone()));
     let out = run(&fake, &["contest", "open", "bands"]).out;
     assert_eq!(out, "bands is open\nremoved the plan to close it at 2999-01-01T00:00:00Z\n");

@@ -71,3 +71,25 @@ fn a_task_that_the_list_omits_is_named_by_the_doctor_and_a_file_repairs_its_cont
     let doctor = up.run(&["doctor"]);
     assert!(doctor.code == 1 && doctor.out.contains("marea.db has a record that cannot be read"), "{}", doctor.out);
 }
+
+#[tokio::test]
+async fn a_process_that_has_started_during_an_outage_ends_when_it_finds_records_of_a_newer_format() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let record = dir.path().join("records/_upgrades/format");
+    fs::create_dir_all(dir.path().join("records/_upgrades")).expect("created");
+    // A link to itself cannot be read.
+    std::os::unix::fs::symlink(&record, &record).expect("linked");
+    let blobs = format!("file://{}", dir.path().join("records").display());
+    let log = dir.path().join("log");
+    let up = Up::with_log_file(&log, &["--blobs", &blobs]);
+
+    fs::write(dir.path().join("newer"), "99").expect("written");
+    fs::rename(dir.path().join("newer"), record).expect("moved");
+
+    let has_ended = || async {
+        let text = fs::read_to_string(&log).expect("a log");
+        let answers = testkit::http().get(format!("{}/livez", up.server)).send().await.is_ok();
+        if text.contains("the records have format 99") && !answers { Ok(()) } else { Err(text) }
+    };
+    testkit::until("the process ends", testkit::HANG_TIMEOUT, has_ended).await.expect("in time");
+}

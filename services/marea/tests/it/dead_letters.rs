@@ -36,7 +36,8 @@ fn a_limit_of_0_lists_all_messages_that_the_server_returns_at_once() {
     let fake = Fake::start(|(what, _), _| {
         let limit = what.strip_prefix("GET /dead-letters?limit=").expect("a list").parse::<usize>().expect("a number");
         let time = "2026-01-01T00:00:00Z";
-        let letter = |n: usize| json!({ "id": n.to_string(), "kind": "", "queue": "", "reason": "", "time": time });
+        let letter =
+            |n: usize| json!({ "id": n.to_string(), "kind": "", "queue": "", "reason": "", "time": time, "body": "" });
         (200, json!((0..limit).map(letter).collect::<Vec<_>>()).to_string())
     });
     let list = ["dead-letter", "list", "--limit", "0", "-o", "name"];

@@ -5,6 +5,7 @@ mod audience;
 mod backup;
 mod ballots;
 mod cli;
+mod client_versions;
 mod commands;
 mod computations;
 mod contest;

@@ -1,39 +1,19 @@
-//! What users of earlier versions stored and call keeps working.
+//! What users of earlier versions stored opens whole, and can be continued.
 
-use std::{
-    collections::BTreeSet,
-    fs,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+mod servers;
+
+use std::{collections::BTreeSet, fs, path::Path, process::Stdio, time::Duration};
 
 use serde_json::{Value, json};
-use testkit_base::released::{locate_version, unpack};
+use testkit_base::released::{RELEASES, locate_version, unpack};
 
-use crate::{
-    manual::http_api,
-    program::{Ran, Up, command, ok},
-    stored_names::list_declarations,
-};
+use crate::program::{Ran, Up, command, ok};
 
 /// Administrator of the installations that wrote the released data.
 const ADMIN: &str = "mrt_0123456789ab_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
 /// Version whose data has neither a computation nor reported versions.
 const FIRST_VERSION: &str = "d982ea0";
-/// Lines that the released lists have wrong, each with what that version accepted.
-const CORRECTIONS: [(&str, &str); 4] = [
-    ("run --workers  flag", "run --workers  value"),
-    ("run --work  flag", "run --work  value"),
-    ("run --wait  flag", "run --wait -w flag"),
-    // The value is optional.
-    ("up --share  flag", "up --share  value"),
-];
-
-/// Returns one folder per released version.
-fn versions() -> Vec<PathBuf> {
-    ["d982ea0", "c98bb28", "2d3e3171", "7afdc0a7", "70dba836", "7d283e80"].map(locate_version).into()
-}
 
 /// A released data folder, opened by this version.
 struct Opened {
@@ -43,11 +23,24 @@ struct Opened {
 }
 
 impl Opened {
-    fn start(version: &Path) -> Self {
+    /// Opens the folder after starts that were killed at these times.
+    async fn start(version: &Path, kills: &[Duration]) -> Self {
         let dir = tempfile::tempdir().expect("a folder");
         unpack(&version.join("data.tar.gz"), dir.path());
+        let data = dir.path().join("data");
         let contests = dir.path().join("contests").display().to_string();
-        let up = Up::start(&dir.path().join("data"), &["--contests", &contests, "--admin-token", ADMIN]);
+        let options = ["--contests", &contests, "--admin-token", ADMIN];
+
+        for lifetime in kills {
+            let mut start = command("http://127.0.0.1:1");
+            start.args(["up", "--listen", "127.0.0.1:0", "--data"]).arg(&data).args(options);
+            let mut process = start.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("started");
+            tokio::time::sleep(*lifetime).await;
+            process.kill().expect("killed");
+            assert_eq!(process.wait().expect("ended").code(), None, "the start has failed");
+        }
+
+        let up = Up::start(&data, &options);
         let token = fs::read_to_string(dir.path().join("token")).expect("a token").trim().to_owned();
         Self { up, token, _dir: dir }
     }
@@ -72,8 +65,18 @@ impl Opened {
 
 #[tokio::test]
 async fn data_of_released_versions_opens_whole_and_can_be_continued() {
-    for version in versions() {
-        let opened = Opened::start(&version);
+    check_data(&[]).await;
+}
+
+#[tokio::test]
+async fn data_of_released_versions_survives_crashes_during_its_first_starts() {
+    let kills: Vec<_> = (1..=20).map(|number| Duration::from_millis(number * 5)).collect();
+    check_data(&kills).await;
+}
+
+async fn check_data(kills: &[Duration]) {
+    for version in RELEASES.map(locate_version) {
+        let opened = Opened::start(&version, kills).await;
         let expected = [("bad", "REJECTED"), ("gone", "FAILED"), ("shop", "DONE")];
         let has_computation = !version.ends_with(FIRST_VERSION);
         let expected = expected.into_iter().chain(has_computation.then_some(("pi", "DONE")));
@@ -110,10 +113,9 @@ async fn check_computation_and_versions(opened: &Opened) {
 
 #[tokio::test]
 async fn the_scores_and_codes_of_a_released_audience_stay_valid() {
-    check_audience("2d3e3171").await;
-    check_audience("7afdc0a7").await;
-    check_audience("70dba836").await;
-    check_audience("7d283e80").await;
+    for version in &RELEASES[2..] {
+        check_audience(version).await;
+    }
 }
 
 async fn check_audience(version: &str) {
@@ -140,8 +142,9 @@ async fn check_audience(version: &str) {
 
 #[test]
 fn a_released_trial_can_be_approved_and_reverted_with_its_secret() {
-    check_trial("70dba836");
-    check_trial("7d283e80");
+    for version in &RELEASES[4..] {
+        check_trial(version);
+    }
 }
 
 fn check_trial(version: &str) {
@@ -164,17 +167,26 @@ fn check_trial(version: &str) {
 
 #[tokio::test]
 async fn a_released_team_keeps_its_receiver_its_chart_and_its_final_result() {
+    // In this release, `--namespace staging` did not move the chart's ConfigMap. The tally `total` was added late, and
+    // lacks 25 points of Red. An upgrade alone changes neither.
+    let rows = json!([{"key": ["Blue"], "value": 8, "rank": 1}, {"key": ["Red"], "value": 7, "rank": 2}]);
+    check_team("7d283e80", "default", &rows).await;
+
+    let rows = json!([{"key": ["Red"], "value": 32, "rank": 1}, {"key": ["Blue"], "value": 8, "rank": 2}]);
+    check_team("e4e3bf6c", "staging", &rows).await;
+}
+
+async fn check_team(version: &str, namespace: &str, total_rows: &Value) {
     let folder = tempfile::tempdir().expect("a folder");
-    unpack(&locate_version("7d283e80").join("team.tar.gz"), folder.path());
+    unpack(&locate_version(version).join("team.tar.gz"), folder.path());
     let up = Up::start(&folder.path().join("data"), &[]);
     let read_json = |arguments: &[&str]| serde_json::from_str::<Value>(&ok(up.run(arguments))).expect("JSON");
 
     let receivers = ok(up.run(&["notify", "list"]));
     assert!(["127.0.0.1:18375", "slack", "commit.refused"].iter().all(|text| receivers.contains(text)), "{receivers}");
 
-    // The chart was applied with `--namespace staging`, which did not move its ConfigMap.
     let shop = read_json(&["status", "shop", "-o", "json"]);
-    assert_eq!([&shop["state"], &shop["objects"][0]["namespace"]], ["DONE", "default"], "{shop}");
+    assert_eq!([&shop["state"], &shop["objects"][0]["namespace"]], ["DONE", namespace], "{shop}");
 
     let read_final = async || {
         let cup = read_json(&["contest", "standings", "cup", "-o", "json"]);
@@ -182,45 +194,9 @@ async fn a_released_team_keeps_its_receiver_its_chart_and_its_final_result() {
     };
     let cup = testkit::until("final standings", Duration::from_secs(60), read_final).await.expect("in time");
     assert_eq!([&cup["totals"]["counted"], &cup["totals"]["struck"]], [3, 1], "{cup}");
-    // This tally was added late, and lacks 25 points of Red. An upgrade alone changes no final result.
-    let rows = json!([{"key": ["Blue"], "value": 8, "rank": 1}, {"key": ["Red"], "value": 7, "rank": 2}]);
-    assert_eq!(cup["tallies"]["total"]["rows"], rows);
+    assert_eq!(cup["tallies"]["total"]["rows"], *total_rows);
 }
 
 fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
-}
-
-/// Checks that a list of names that must keep working contains all names of a released version.
-fn check_pinned(list: &str, version: &Path, released: &BTreeSet<String>) {
-    let folder = testkit::workspace().join("services/marea/tests/interfaces");
-    let mut pinned: BTreeSet<String> = read(&folder.join(list)).lines().map(str::to_owned).collect();
-    if list == "settings.txt" {
-        // The settings of `7afdc0a7` include the options of `up`, which are pinned with the command line.
-        let options = read(&folder.join("command-line.txt"));
-        pinned.extend(
-            options.lines().filter_map(|line| Some(format!("up --{}", line.strip_prefix("up --")?.split(' ').next()?))),
-        );
-    }
-    let missing = released.iter().filter(|name| !pinned.contains(name.as_str())).collect::<Vec<_>>();
-    assert!(missing.is_empty(), "{}: {list} lacks {missing:#?}", version.display());
-}
-
-#[test]
-fn options_settings_metrics_and_routes_of_released_versions_are_pinned() {
-    for version in versions() {
-        for (released, list) in
-            [("cli.txt", "command-line.txt"), ("settings.txt", "settings.txt"), ("metrics.txt", "metrics.txt")]
-        {
-            let text = CORRECTIONS
-                .iter()
-                .fold(read(&version.join(released)), |text, (wrong, right)| text.replace(wrong, right));
-            let released = text.lines().map(str::to_owned).collect();
-            check_pinned(list, &version, &released);
-        }
-        let released = list_declarations(&read(&version.join("proto/ingest.proto")));
-        check_pinned("grpc.txt", &version, &released);
-        let document: Value = serde_json::from_str(&read(&version.join("openapi.json"))).expect("JSON");
-        check_pinned("http-api.txt", &version, &http_api::collect_names(&document));
-    }
 }

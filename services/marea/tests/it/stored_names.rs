@@ -12,14 +12,9 @@ mod storage;
 
 use std::{collections::BTreeSet, fs};
 
-use bootstrap::telemetry::RENAMED_CRATES;
 use testkit::{Otlp, Span, manual::check_names};
 
-pub use self::grpc::list_declarations;
 use self::installation::Installation;
-
-/// Folder of the lists of names that must keep working.
-const INTERFACES: &str = "services/marea/tests/interfaces";
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
@@ -44,10 +39,10 @@ async fn stored_and_sent_names_keep_working() {
     assert_eq!(installation.up.interrupt(), 0);
     installation.vhost.delete().await;
     otlp.spans().iter().for_each(|span| collect_span(span, &mut names));
-    check_names(&format!("{INTERFACES}/stored-names.txt"), &names);
+    check_names("services/marea/tests/interfaces/stored-names.txt", &names);
 }
 
-/// Adds the crates, by which users filter logs, also under the old names that filters accept.
+/// Adds the crates, by which users filter logs.
 fn collect_log_targets(names: &mut BTreeSet<String>) {
     let groups = fs::read_dir(testkit::workspace().join("libs")).expect("a folder of groups");
     for folder in groups.map(|group| group.expect("a group").path()).chain([testkit::workspace().join("services")]) {
@@ -57,8 +52,6 @@ fn collect_log_targets(names: &mut BTreeSet<String>) {
             let package = manifest.lines().find_map(|line| line.strip_prefix("name = ")).expect("a package");
             let target = package.trim_matches('"').replace('-', "_");
             if !target.starts_with("testkit") {
-                let old_names = RENAMED_CRATES.iter().filter(|(_, current)| *current == target);
-                names.extend(old_names.map(|(old, _)| format!("log target {old}")));
                 names.insert(format!("log target {target}"));
             }
         }

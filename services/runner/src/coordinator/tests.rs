@@ -242,7 +242,7 @@ async fn a_run_of_format_1_is_read_and_reused_and_adopts_the_files_that_its_scri
 }
 
 #[test]
-fn messages_keep_the_bytes_that_earlier_workers_read() {
+fn messages_keep_the_bytes_that_wait_in_queues() {
     let listed = ListedPiece { index: 3, id: PieceId([9; 16]), piece: Piece(vec!["a".into()]), input: None };
     let encode = |message: Message| message.encode();
     assert_eq!(encode(Message::for_pieces(5, vec![listed.clone()])), [&[5, 3][..], &[9; 16], &[1, 1, b'a']].concat());

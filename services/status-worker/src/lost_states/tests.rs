@@ -179,7 +179,6 @@ async fn the_search_ends_while_new_tasks_arrive() {
 async fn an_idle_search_lists_records_only_after_a_reported_command_or_a_lost_state() {
     let service = new_service().await;
     let (records, states) = (&service.context.records, &service.context.states);
-    service.context.upgrade.mark_finished();
     let mut search = StateSearch::new(&service);
     let tenant = Tenant::local().name;
     let mut search_twice = async || {

@@ -36,7 +36,7 @@ async fn requests_for_explanations_and_logs_are_forwarded() {
     harness.add_facts(&[fact(&key, 1, submitted())]).await;
     let (status, why) = send(harness.get(&format!("/status/{}/why", key.id))).await;
     assert_eq!((status, &why["token"]), (200, &"Bearer internal".into()));
-    assert_eq!(why["asked"], json!({ "tenant": "local", "task": key.id }));
+    assert_eq!(why["asked"], json!({"tenant": "local", "task": key.id, "healthy": false}));
     let (_, why) = send(harness.get(&format!("/status/{}/why?healthy=true", key.id))).await;
     assert_eq!(why["asked"], json!({ "tenant": "local", "task": key.id, "healthy": true }));
     let path = format!("/status/{}/logs?object=Job/splitter&follow=true", key.id);

@@ -21,7 +21,7 @@ use uuid::Uuid;
 use super::signals::{ReceivedSignals, read_signal};
 
 /// Time for which reports contain a contest after it was last busy. Must be longer than a proof of completeness, which
-/// takes a few seconds at most, and longer than older releases postpone a batch.
+/// takes a few seconds at most.
 const REPORT_TIME: Duration = Duration::from_secs(60);
 /// Time for which a contest is busy after one of its batches returned to the broker. A proof of completeness that began
 /// before the return could miss the batch, but ends within this time. The same holds after a signal that ingest cannot
@@ -181,7 +181,7 @@ impl InFlightTracker {
             check,
             busy_contests: busy_contests.collect(),
             busy_since: state.find_oldest_checks(now),
-            markers: Some(state.signals.highest_markers()),
+            markers: state.signals.highest_markers(),
             stale_gates: state.signals.oldest_gates(),
             ..InFlightReport::default()
         }

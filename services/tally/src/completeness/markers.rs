@@ -15,7 +15,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ballots::BallotLog;
+use bytes::Bytes;
 use contests::audit::Signal;
 use futures::future::try_join_all;
 use jiff::Timestamp;
@@ -25,7 +25,6 @@ use uuid::Uuid;
 
 use super::{
     ballot_queues::BallotQueue,
-    older_releases::{have_older_releases_received, wait_for_older_releases},
     processes::{CountingProcesses, READ_PAUSE, Reports, have_same_processes},
     signals::marker_key,
     unproven::Unproven,
@@ -41,7 +40,6 @@ const ROUTING_KEY: &str = "markers";
 
 /// Sends markers, and waits until the processes report them.
 pub(super) struct MarkerSender {
-    ballots: Arc<dyn BallotLog>,
     bus: Arc<dyn Bus>,
     processes: Arc<CountingProcesses>,
     markers: Markers,
@@ -70,9 +68,14 @@ struct SentMarkers {
     /// Number of the first marker.
     first: u64,
     sent: Instant,
-    /// Ids under which older releases store them in the ledger.
-    ids: Vec<Uuid>,
     received_by_all: bool,
+}
+
+impl SentMarkers {
+    /// Returns true if every process has received one of the markers.
+    fn have_reached_all(&self, reports: &Reports) -> bool {
+        reports.values().all(|report| report.markers.get(&self.key) >= Some(&self.first))
+    }
 }
 
 impl Markers {
@@ -81,7 +84,7 @@ impl Markers {
         let mut undelivered = self.undelivered.lock();
         undelivered.retain(|queue, markers| {
             let key = marker_key(sender, queue);
-            let highest = reports.values().filter_map(|report| report.markers.as_ref()?.get(&key)).max();
+            let highest = reports.values().filter_map(|report| report.markers.get(&key)).max();
             let is_delivered = highest.is_some_and(|highest| *highest >= markers.first);
             !is_delivered && markers.sent.elapsed() < MAX_UNDELIVERED_TIME
         });
@@ -90,8 +93,8 @@ impl Markers {
 }
 
 impl MarkerSender {
-    pub(super) fn new(ballots: &Arc<dyn BallotLog>, bus: &Arc<dyn Bus>, processes: &Arc<CountingProcesses>) -> Self {
-        Self { ballots: ballots.clone(), bus: bus.clone(), processes: processes.clone(), markers: Markers::default() }
+    pub(super) fn new(bus: &Arc<dyn Bus>, processes: &Arc<CountingProcesses>) -> Self {
+        Self { bus: bus.clone(), processes: processes.clone(), markers: Markers::default() }
     }
 
     /// Proves fact 3: sends markers through all queues until each process has received one from each. Returns reports
@@ -102,7 +105,7 @@ impl MarkerSender {
         }
 
         let mut sent = try_join_all(queues.iter().map(|queue| self.send_markers(*queue, before.len()))).await?;
-        let reports = loop {
+        loop {
             tokio::time::sleep(READ_PAUSE).await;
             let now = self.processes.read_reports().await?;
             if !have_same_processes(before, &now) {
@@ -110,23 +113,16 @@ impl MarkerSender {
             }
 
             for markers in sent.iter_mut().filter(|markers| !markers.received_by_all) {
-                markers.received_by_all = self.have_all_received(markers, &now).await?;
+                markers.received_by_all = markers.have_reached_all(&now);
                 if !markers.received_by_all && markers.sent.elapsed() >= RESEND_PAUSE {
-                    let further = self.send_markers(markers.queue, before.len()).await?;
-                    markers.ids.extend(further.ids);
-                    markers.sent = further.sent;
+                    markers.sent = self.send_markers(markers.queue, before.len()).await?.sent;
                 }
             }
 
             if sent.iter().all(|markers| markers.received_by_all) {
-                break now;
+                return Ok(now);
             }
-        };
-
-        if reports.values().any(|report| report.markers.is_none()) {
-            return wait_for_older_releases(&*self.bus, &self.processes, before).await;
         }
-        Ok(reports)
     }
 
     /// Sends one marker per process through a queue, because it serves its consumers in turn.
@@ -136,13 +132,11 @@ impl MarkerSender {
         let name = queue.signal_name();
         let count = processes as u64;
         let first = markers.number.fetch_add(count, Ordering::Relaxed) + 1;
-        let ids: Vec<Uuid> = (0..count).map(|_| Uuid::now_v7()).collect();
 
-        let sending = ids.iter().zip(first..).map(|(id, number)| {
+        let sending = (first..first + count).map(|number| {
             let signal = Signal::Marker { sender, queue: name.clone(), number };
-            let now = Timestamp::now();
-            let body = signal.to_body(*id, now).into();
-            let message = Message::binary(Signal::EVENT_TYPE, id.to_string(), &signal.to_subject(), now, body);
+            let id = Uuid::now_v7().to_string();
+            let message = Message::binary(Signal::EVENT_TYPE, id, &signal.to_subject(), Timestamp::now(), Bytes::new());
             let route = Route::Ballots { key: Arc::from(ROUTING_KEY), group: queue.group, index: queue.index };
             async move { self.bus.publish(&route, message).await }
         });
@@ -151,15 +145,7 @@ impl MarkerSender {
         markers.undelivered.lock().entry(name.clone()).or_insert(UndeliveredMarkers { first, sent: Instant::now() });
         try_join_all(sending).await?;
 
-        Ok(SentMarkers { queue, key, first, sent: Instant::now(), ids, received_by_all: false })
-    }
-
-    /// Returns true if every process has received one of the markers.
-    async fn have_all_received(&self, sent: &SentMarkers, reports: &Reports) -> Result<bool, Unproven> {
-        let have_received = reports
-            .values()
-            .all(|report| report.markers.as_ref().is_none_or(|markers| markers.get(&sent.key) >= Some(&sent.first)));
-        Ok(have_received && have_older_releases_received(&*self.ballots, &sent.ids, reports).await?)
+        Ok(SentMarkers { queue, key, first, sent: Instant::now(), received_by_all: false })
     }
 }
 

@@ -27,8 +27,8 @@ pub(super) const READ_PAUSE: Duration = Duration::from_millis(25);
 const MAX_SILENCE: Duration = Duration::from_secs(3);
 /// Interval at which the reports are read while nothing else needs them, and no process is silent.
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);
-/// Number of increases of `times_caught_up` to wait for. Needed where reports show no markers: if the embedded bus is
-/// empty, because then none are sent, and for processes of older releases, which do not report them.
+/// Number of increases of `times_caught_up` to wait for. Needed if the embedded bus is empty, because then no
+/// markers are sent.
 ///
 /// A process increases the number when its handlers have received everything that was delivered before the previous
 /// increase. The wait needs three increases to cover everything that was delivered before it:
@@ -126,8 +126,7 @@ impl CountingProcesses {
         }
     }
 
-    /// Returns a report of this process. Other processes need `times_caught_up` only if they are of an older release,
-    /// or if their embedded bus is empty.
+    /// Returns a report of this process. Other processes need `times_caught_up` only if their embedded bus is empty.
     pub(super) fn create_report(&self, times_caught_up: u64) -> InFlightReport {
         let subscriptions = self.bus.count_subscriptions();
         InFlightReport { times_caught_up, subscriptions, ..self.in_flight.create_report(self.own_id) }
@@ -176,16 +175,12 @@ impl CountingProcesses {
         }))
     }
 
-    /// Waits until each awaited process has sent a report that covers this moment. Fails if a process started or
+    /// Waits until each process has sent a report that covers this moment. Fails if a process started or
     /// stopped meanwhile.
-    pub(super) async fn wait_for_reports(
-        &self,
-        before: &Reports,
-        is_awaited: impl Fn(&InFlightReport) -> bool,
-    ) -> Result<Reports, Unproven> {
+    pub(super) async fn wait_for_reports(&self, before: &Reports) -> Result<Reports, Unproven> {
         let first = self.read_reports().await?;
         let covers_this_moment = |report: &InFlightReport| {
-            if report.process == self.own_id || !is_awaited(report) {
+            if report.process == self.own_id {
                 return true;
             }
             let then = first.get(&report.process);

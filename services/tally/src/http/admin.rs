@@ -46,7 +46,7 @@ pub async fn verify_contest(
 /// Rebuild a contest's counters
 ///
 /// Creates a new generation of counters from the whole ledger and switches to it. Then counts the logged ballots
-/// that a tally lacks, because a version before 0.7.0 added it after them. Can be repeated at any time.
+/// that a tally lacks, because it was added after them. Can be repeated at any time.
 #[utoipa::path(
     post, path = "/contests/{contest}/rebuild", tag = "contests", operation_id = "rebuild",
     params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),

@@ -31,7 +31,6 @@ const CONCURRENT_READS: usize = 64;
 
 /// A contest in a list.
 #[derive(Debug, Serialize, ToSchema)]
-#[schema(as = Listed)]
 pub struct ContestSummary {
     /// Name.
     name: String,
@@ -54,7 +53,6 @@ pub struct ContestSummary {
 
 /// A contest.
 #[derive(Debug, Serialize, ToSchema)]
-#[schema(as = Shown)]
 pub struct ContestDetails {
     /// Summary, as in a list.
     #[serde(flatten)]

@@ -74,8 +74,13 @@ async fn standings_are_not_final_while_an_ingest_does_not_know_of_the_close() {
     let report_stale_gates = async || {
         let read_at = Timestamp::now() - SignedDuration::from_mins(1);
         let (signal, id) = (Signal::StaleGates { sender: Uuid::from_u128(5), read_at }, Uuid::now_v7());
-        let body = signal.to_body(id, Timestamp::now()).into();
-        let message = Message::binary(Signal::EVENT_TYPE, id.to_string(), &signal.to_subject(), Timestamp::now(), body);
+        let message = Message::binary(
+            Signal::EVENT_TYPE,
+            id.to_string(),
+            &signal.to_subject(),
+            Timestamp::now(),
+            bytes::Bytes::new(),
+        );
         harness.context.bus.publish(&Route::Queue(&VOTES), message).await.expect("confirmed");
     };
     let standing =

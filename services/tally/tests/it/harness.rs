@@ -85,7 +85,6 @@ impl Harness {
         let bus = Arc::new(EmbeddedBus::open(database).await.expect("tables"));
         let access = Access::allow_local(records.clone(), Tenant::local());
         let context = Context::new("tally", bus, records, states, access);
-        context.upgrade.mark_finished();
         // Tests with real servers share the counters in Redis, so each needs its own contest.
         let contest = definition(&format!("c{}", &random_name()[..20]), voters);
         context.contest_records().put_definition(&contest).await.expect("stored");

@@ -123,7 +123,9 @@ async fn batches_of_other_processes_keep_a_contest_from_settling() {
         times_caught_up: number,
         check: number,
         busy_contests: last.map(|last| BTreeMap::from([(name.clone(), last)])).unwrap_or_default(),
-        markers: Some(BTreeMap::new()),
+        busy_since: last
+            .map(|last| BTreeMap::from([(name.clone(), if last == number { 0 } else { number + 1 })]))
+            .unwrap_or_default(),
         ..InFlightReport::default()
     };
     let log = &harness.stores.ballots;

@@ -1,29 +1,18 @@
 //! Over RabbitMQ, an audit settles only once the ledger has all ballots accepted before it.
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant},
 };
 
-use async_trait::async_trait;
-use ballots::InFlightReport;
 use contests::batch::BatchHeader;
-use futures::future::{join, join_all};
+use futures::future::join;
 use jiff::{SignedDuration, Timestamp};
-use messaging::{
-    Delivery, Handler, HandlerError,
-    topology::{Delay, QueueSet, VOTES, ballot_groups, delay_queue_name},
-};
-use tally::{DeliveredBatch, TallyService};
+use messaging::topology::{Delay, VOTES, delay_queue_name};
 use testkit::{RabbitMq, until};
-use tokio_util::sync::CancellationToken;
-use uuid::Uuid;
 
 use crate::{
-    broker_harness::{BrokerHarness, Relay, connect},
+    broker_harness::{BrokerHarness, Relay},
     harness::{LONG, definition, mark_if_late},
     unreadable_contests::{store_unreadable_contest, wait_until_postponed},
 };
@@ -253,59 +242,4 @@ async fn an_open_contest_never_settles_too_early_and_does_not_delay_others() {
     setup.publish_beat().await;
     join(setup.wait_until_settled(&one), setup.wait_until_settled(&two)).await;
     join(one.stop(), two.stop()).await;
-}
-
-/// Counts like releases without markers, which treat each marker as an empty batch.
-struct OlderRelease {
-    tally: TallyService,
-    group: &'static QueueSet,
-}
-
-#[async_trait]
-impl Handler for OlderRelease {
-    async fn handle(&self, delivery: Delivery) -> Result<(), HandlerError> {
-        let delivered = DeliveredBatch { group: self.group, body: delivery.message.body };
-        match self.tally.batch_counter().count_batches(&[delivered]).await.remove(0) {
-            Ok(()) => Ok(()),
-            Err(error) => Err(HandlerError::retry(error)),
-        }
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "servers"]
-async fn a_process_of_an_older_release_can_count_next_to_a_new_one() {
-    let Some((setup, url)) = start_setup("older").await else { return };
-    let new = setup.start_process(&url).await;
-    let (bus, stop) = (connect(&url).await, CancellationToken::new());
-    let log = setup.harness.stores.ballots.clone();
-    let consuming = ballot_groups().map(|group| {
-        let handler = OlderRelease { tally: setup.harness.tally.clone(), group };
-        bus.consume(group, Arc::new(handler), stop.clone())
-    });
-    let reporting = async {
-        for number in 1.. {
-            let in_flight = InFlightReport {
-                process: Uuid::from_u128(99),
-                times_caught_up: number,
-                check: number,
-                ..InFlightReport::default()
-            };
-            log.publish_report(&in_flight).await.expect("an answer");
-            if stop.run_until_cancelled(tokio::time::sleep(Duration::from_millis(500))).await.is_none() {
-                break;
-            }
-        }
-        log.withdraw_report(Uuid::from_u128(99)).await.expect("an answer");
-    };
-    let auditing = async {
-        for index in 0..4 {
-            setup.publish_ballot(index).await;
-        }
-        setup.publish_beat().await;
-        assert_eq!(setup.wait_until_settled(&new).await.accepted, 4);
-        stop.cancel();
-    };
-    tokio::join!(join_all(consuming), reporting, auditing);
-    new.stop().await;
 }

@@ -88,7 +88,6 @@ impl World {
         let access = Access::require_tokens(records.clone(), &Secret::default());
         let bus = Arc::new(EmbeddedBus::open(database).await.unwrap());
         let context = CoreContext::new("versions", bus, records, access);
-        context.upgrade.mark_finished();
         Self { context, blobs, cluster, shop, other }
     }
 

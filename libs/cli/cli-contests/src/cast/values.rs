@@ -57,12 +57,6 @@ enum Notation {
     Time,
 }
 
-/// Converts a value from the command line. Servers before 0.6.0 take no whole number in quotes.
-pub fn parse_argument(contest: Option<&Contest>, field: &str, text: String) -> Value {
-    let is_integer = contest.and_then(|contest| contest.is_integer(field)) == Some(true);
-    decimal::parse_typed(text.trim(), 0).filter(|_| is_integer).map_or_else(|| text.into(), Value::from)
-}
-
 /// Converts a value to a number with at most this many decimals. Empty text becomes null, because spreadsheets write
 /// empty cells that way.
 fn convert_number(value: Value, decimals: u8, notation: Notation) -> Result<Value, String> {

@@ -61,7 +61,6 @@ pub(super) fn summarize_plan(plan: &DryRunResult) -> Vec<(&'static str, String)>
     if !deleted.is_empty() {
         lines.push(("deletes", join_names(deleted.iter().map(|change| change.object.to_string()).collect(), "")));
     }
-    // An older server sends none.
     lines.extend(plan.summary.iter().flat_map(describe_effects));
     lines
 }

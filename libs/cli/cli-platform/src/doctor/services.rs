@@ -46,7 +46,7 @@ pub(super) async fn check_services(
             Some(Err(error)) if !is_refusal(&error) => {
                 findings.push(Finding::failed(what, describe_outage(&error), SEE_LOGS));
             }
-            // The token lacks a scope, there is no contest, or an earlier release has no such service.
+            // The token lacks a scope, there is no contest, or the gateway has no route to the service.
             _ => skipped.push(part),
         }
     }

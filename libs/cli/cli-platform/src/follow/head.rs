@@ -343,12 +343,5 @@ async fn send_upload(
 
     let id = task.id.to_string();
     upload.if_match = Some(task.desired_revision);
-    match client.replace_task(&id, &upload).await {
-        // An older server does not know the parameter.
-        Err(error) if error.has_code("invalid-parameter") && upload.options.undo_edits => {
-            upload.options.undo_edits = false;
-            client.replace_task(&id, &upload).await
-        }
-        sent => sent,
-    }
+    client.replace_task(&id, &upload).await
 }

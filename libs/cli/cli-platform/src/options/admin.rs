@@ -171,17 +171,6 @@ fn parse_capability(text: &str) -> Result<Option<Capability>, String> {
     serde_json::from_value(text.into()).map(Some).map_err(|e| e.to_string())
 }
 
-/// Subcommands of `upgrade`.
-#[derive(Debug, Clone, Copy, Subcommand)]
-pub enum UpgradeCommand {
-    /// Show whether the upgrade is finished.
-    Status,
-    /// Declare that no service of the previous version runs any more.
-    Finish,
-    /// Prepare a return to the previous version; restart all services afterwards.
-    Reopen,
-}
-
 /// Subcommands of `token`.
 #[derive(Debug, Subcommand)]
 pub enum TokenCommand {

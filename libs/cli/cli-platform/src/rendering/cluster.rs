@@ -164,7 +164,10 @@ async fn answer(State(shared): State<Arc<Shared>>, method: Method, uri: Uri) -> 
 
 impl Shared {
     async fn read_document(&self, path: &str) -> Result<Option<Value>, Failure> {
-        let capabilities = self.capabilities.get_or_try_init(|| self.read_capabilities()).await?;
+        let capabilities = self
+            .capabilities
+            .get_or_try_init(|| self.client.get_capabilities(&self.task, self.target.as_deref()))
+            .await?;
 
         match find_route(path, capabilities) {
             None => Ok(None),
@@ -184,15 +187,6 @@ impl Shared {
                 let stand_in = format!("{}{}", self.stand_in, self.requests.lock().stand_in_number);
                 Ok(write_answer(&request, answer, &stand_in))
             }
-        }
-    }
-
-    async fn read_capabilities(&self) -> Result<Capabilities, Failure> {
-        match self.client.get_capabilities(&self.task, self.target.as_deref()).await {
-            Err(error) if error.status() == Some(404) => Err(Failure::failed(
-                "the chart may use `lookup` or `.Capabilities`, which this server cannot answer; upgrade the server",
-            )),
-            read => Ok(read?),
         }
     }
 

@@ -34,11 +34,7 @@ pub enum Purge {
 
 pub async fn delete_tenant(client: &Client, name: &TenantName, purge: Purge, ui: &mut Ui) -> CommandResult {
     let list_hint = |error| Failure::with_list_hint(error, "tenant list");
-    let remains = match client.get_tenant_remains(name.as_str()).await {
-        // An older server lacks the route.
-        Err(error) if error.status() == Some(404) && purge == Purge::No => TenantRemains::default(),
-        remains => remains.map_err(list_hint)?,
-    };
+    let remains = client.get_tenant_remains(name.as_str()).await.map_err(list_hint)?;
     if purge == Purge::Unconfirmed {
         let list = format_list(describe_remains(&remains));
         let what = if list.is_empty() { String::new() } else { format!(", with:{list}") };

@@ -66,7 +66,7 @@ pub enum FailureReaction {
     Revert,
 }
 
-/// Returns a duration in seconds, because older servers accept neither days nor numbers without a unit.
+/// Checks a duration, and returns it in seconds.
 fn parse_deadline(text: &str) -> Result<String, String> {
     parse_duration(text).map(|deadline| format!("{}s", deadline.as_secs()))
 }

@@ -101,18 +101,9 @@ pub async fn run(
     run.options.upload = Some(upload_files(&client, &files).await?);
     let id = found.filter(|task| task.state != State::RolledBack).map(|task| task.id.to_string());
     let revision_options = options.to_revision_options();
-    let start = async |run: &CommandRun| {
-        client.start_command_run(id.as_deref(), SentRun { run, files: &[], secrets }, &revision_options, None).await
-    };
-    let accepted = match start(&run).await {
-        // An earlier version of the server.
-        Err(client::Error::Refused(refusal)) if format!("{:?}", refusal.body).contains("unknown field `origin`") => {
-            run.options.origin = None;
-            start(&run).await
-        }
-        accepted => accepted,
-    };
-    let accepted = accepted.map_err(name_options)?;
+    let sent = SentRun { run: &run, files: &[], secrets };
+    let accepted =
+        client.start_command_run(id.as_deref(), sent, &revision_options, None).await.map_err(name_options)?;
     if options.pieces.detach {
         return wait::print_accepted(&accepted, ui);
     }

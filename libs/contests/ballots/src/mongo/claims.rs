@@ -1,8 +1,6 @@
 //! Limits ballots per voter: each counted ballot claims a place, one document that lasts for the whole period.
 //!
-//! This version claims places under the voter's normalized name. Older versions, which may still be running, claim and
-//! count places under the ballot's own spelling. So this version counts their places too, and notes each of its own
-//! places also under the ballot's own spelling.
+//! Places are claimed under the voter's normalized name. Stored places under other spellings count, too.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -33,8 +31,6 @@ pub(super) struct Claim {
     voter_key: String,
     /// Like `voter_key`, with other spellings of the name.
     other_keys: Vec<String>,
-    /// Like `voter_key`, with the ballot's own spelling, if it differs.
-    own_key: Option<String>,
     limit: VoterLimit,
     /// `_id` of the ballot in the log.
     row_id: String,
@@ -43,8 +39,7 @@ pub(super) struct Claim {
     ballot: String,
 }
 
-/// If a ballot does not spell the voter's name in the normalized way, its place has two documents: one per spelling.
-/// The values of `ballot` must be unique, so the value in the document of the normalized spelling gets this suffix.
+/// Stored data of format 7 has some places under two spellings. The value of `ballot` in one of them has this suffix.
 const NORMALIZED_SUFFIX: &str = "/normalized";
 
 impl Claim {
@@ -61,7 +56,6 @@ impl Claim {
             position,
             voter_key: key(&name),
             other_keys: others.iter().map(|other| key(other)).collect(),
-            own_key: (name != voter).then(|| key(voter)),
             limit,
             row_id: row_id.to_owned(),
             ballot: format!("{}/{}", header.batch.simple(), position.ballot),
@@ -69,17 +63,7 @@ impl Claim {
     }
 
     fn place_document(&self, place: usize) -> Document {
-        let ballot =
-            if self.own_key.is_some() { format!("{}{NORMALIZED_SUFFIX}", self.ballot) } else { self.ballot.clone() };
-        self.document(&self.voter_key, place, &ballot)
-    }
-
-    /// Returns the document that older versions look for, under the ballot's own spelling.
-    fn spelling_document(&self, place: usize) -> Option<Document> {
-        self.own_key.as_ref().map(|own_key| self.document(own_key, place, &self.ballot))
-    }
-
-    fn document(&self, voter_key: &str, place: usize, ballot: &str) -> Document {
+        let Self { voter_key, ballot, .. } = self;
         let mut row = doc! { "_id": format!("{voter_key}/{place}"), "voter": voter_key, "ballot": ballot };
         if let Some(expire) = self.limit.places_expire {
             row.insert("ends", DateTime::from_millis(expire));
@@ -104,18 +88,9 @@ pub(super) fn claim_places(
             let rows: Vec<Document> =
                 attempts.iter().map(|attempt| attempt.claim.place_document(attempt.place)).collect();
             let refused = insert_new(&store.collections().claims, rows.iter().collect()).await?;
-            let mut retries: Vec<_> = deferred;
-            let mut notes: Vec<Document> = Vec::new();
-            for (index, ClaimAttempt { claim, place }) in attempts.into_iter().enumerate() {
-                if refused.binary_search(&index).is_ok() {
-                    // Another process was faster, perhaps with this very ballot.
-                    retries.push(claim);
-                } else {
-                    notes.extend(claim.spelling_document(place));
-                }
-            }
-            insert_new(&store.collections().claims, notes.iter().collect()).await?;
-            pending = retries;
+            // Another process was faster, perhaps with the same ballots.
+            pending = deferred;
+            pending.extend(refused.into_iter().map(|index| attempts[index].claim.clone()));
             // Restores the order of each voter's ballots.
             pending.sort_by_key(|claim| claim.position);
         }

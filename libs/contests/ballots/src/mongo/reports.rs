@@ -34,31 +34,31 @@ pub(super) async fn publish_report(store: &Store, report: &InFlightReport) -> Re
         "turn": to_i64(report.check),
         "touched": encode_numbers(&report.busy_contests),
         "busy_since": encode_numbers(&report.busy_since),
+        "markers": encode_numbers(&report.markers),
         "subscriptions": to_i64(report.subscriptions),
     };
-    document.extend(report.markers.as_ref().map(|markers| ("markers".to_owned(), encode_numbers(markers).into())));
     document.extend(report.stale_gates.map(|read| ("stale_gates".to_owned(), to_date(read).into())));
     report_collection(store).replace_one(process_id(report.process), document).upsert(true).await?;
     Ok(())
 }
 
 pub(super) async fn list_reports(store: &Store) -> Result<Vec<InFlightReport>, Error> {
-    let found = report_collection(store).find(doc! {}).await?;
+    // A stored report without these fields was left by a process that ended before the upgrade.
+    let is_complete = doc! { "busy_since": { "$exists": true }, "markers": { "$exists": true }, "subscriptions": { "$exists": true } };
+    let found = report_collection(store).find(is_complete).await?;
     found.map_err(Error::from).and_then(async |row| read_report(&row)).try_collect().await
 }
 
-/// Reads a report. Reports of older releases may lack `busy_since`, `markers`, `subscriptions` and `stale_gates`.
 fn read_report(row: &Document) -> Result<InFlightReport, Error> {
-    let has = |field: &str| row.contains_key(field);
     Ok(InFlightReport {
         process: fields::read_uuid(row, "_id")?,
         times_caught_up: fields::read_number(row, "report")?,
         check: fields::read_number(row, "turn")?,
         busy_contests: decode_numbers(row, "touched")?,
-        busy_since: if has("busy_since") { decode_numbers(row, "busy_since")? } else { BTreeMap::new() },
-        markers: has("markers").then(|| decode_numbers(row, "markers")).transpose()?,
-        subscriptions: if has("subscriptions") { fields::read_number(row, "subscriptions")? } else { 0 },
-        stale_gates: has("stale_gates").then(|| fields::read_time(row, "stale_gates")).transpose()?,
+        busy_since: decode_numbers(row, "busy_since")?,
+        markers: decode_numbers(row, "markers")?,
+        subscriptions: fields::read_number(row, "subscriptions")?,
+        stale_gates: row.contains_key("stale_gates").then(|| fields::read_time(row, "stale_gates")).transpose()?,
     })
 }
 

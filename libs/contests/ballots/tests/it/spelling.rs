@@ -9,7 +9,7 @@ use contests::{
     definition::ExpectedValue,
 };
 use embedded::{Database, rusqlite::params};
-use futures::{TryStreamExt, future::join_all};
+use futures::future::join_all;
 use mongodb::{
     Client, Collection,
     bson::{Document, doc},
@@ -134,23 +134,21 @@ async fn ballots_cast_before_an_upgrade_count_towards_the_limit_in_mongodb() {
     }
 }
 
-/// Version `d982ea0` looks for places under the ballot's own spelling.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
-async fn an_older_replica_finds_places_under_the_ballots_spelling() {
+async fn a_place_that_is_stored_under_two_spellings_counts_once() {
     let Some(server) = Mongo::shared().await else { return };
     let name = Uuid::now_v7().simple().to_string();
     let log = MongoBallots::connect(&server.url(&name)).await.expect("it answers");
-    let contest = contest("voters: {max_ballots: 1}\n");
-    for (id, voter) in [("a", DECOMPOSED), ("b", "Rene\u{301}")] {
-        let batch = TestBatch::new(&contest).ballot(id, "x", Some(voter));
-        assert_eq!(batch.insert(&log).await, [Counted]);
-        let found = claims(server, &name).await.find(doc! { "voter": format!("c/0/{voter}") }).await.expect("rows");
-        let found: Vec<Document> = found.try_collect().await.expect("rows");
-        let ballot = format!("{}/0", batch.header.batch.simple());
-        assert_eq!(
-            found,
-            [doc! { "_id": format!("c/0/{voter}/0"), "voter": format!("c/0/{voter}"), "ballot": ballot }]
-        );
+    let contest = contest("voters: {max_ballots: 3}\n");
+    let waiting = TestBatch::new(&contest).ballot("waiting", "x", Some(DECOMPOSED));
+
+    for (voter, suffix) in [(COMPOSED, "/normalized"), (DECOMPOSED, "")] {
+        let ballot = format!("{}/0{suffix}", waiting.header.batch.simple());
+        let place = doc! { "_id": format!("c/0/{voter}/0"), "voter": format!("c/0/{voter}"), "ballot": ballot };
+        claims(server, &name).await.insert_one(place).await.expect("claimed");
     }
+
+    assert_eq!(waiting.insert(&log).await, [Counted]);
+    assert_eq!(cast_after_upgrade(&log, &contest).await, 2);
 }

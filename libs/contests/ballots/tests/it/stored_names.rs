@@ -45,7 +45,7 @@ async fn write_every_field(log: &MongoBallots) {
     let report = InFlightReport {
         process: Uuid::from_u128(1),
         busy_contests: numbers.clone(),
-        markers: Some(numbers),
+        markers: numbers,
         stale_gates: Some(Timestamp::UNIX_EPOCH),
         ..InFlightReport::default()
     };

@@ -42,7 +42,7 @@ async fn records_with_the_same_version_are_the_same_wherever_writers_crash() {
             };
 
             let catalog = reader.catalog().read().await.expect("a catalog");
-            let version = catalog.find_version(name, true);
+            let version = catalog.find_version(name);
             let content = describe_records(&reader, &contest).await;
             assert!(content == known.1 || !version.is_same_as(known.0), "{name} has changed unnoticed in step {step}");
             assert!(may_have_crashed || (is_written && version.is_same_as(version)), "{name} is still polled");
@@ -62,7 +62,7 @@ async fn a_contest_is_polled_while_an_announced_write_may_still_arrive() {
     let other = ContestRecords::new(store.blobs.clone());
     other.restore_contest("gala").await.expect("a write");
 
-    let version = other.catalog().last().find_version("gala", true);
+    let version = other.catalog().last().find_version("gala");
     assert!(!version.is_same_as(version));
 }
 

@@ -23,8 +23,7 @@ pub struct CastAnswer<I = Ids> {
     /// Number of accepted ballots.
     pub accepted: u64,
     /// Ids of the ballots.
-    #[serde(default)]
-    #[schema(value_type = Ids, required = true)]
+    #[schema(value_type = Ids)]
     pub ids: I,
     /// Problems of the first refused ballots, at most a hundred.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -61,8 +60,6 @@ pub struct Rejected {
     /// Position in the array, or line of NDJSON, from 0.
     pub position: u32,
     /// Name of the field; empty if the whole ballot is at fault.
-    #[serde(default)]
-    #[schema(required = true)]
     pub field: String,
     /// Stable `snake_case` code for programs.
     pub code: String,

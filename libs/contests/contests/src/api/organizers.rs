@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use document::Problem;
 use jiff::Timestamp;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
@@ -112,16 +112,13 @@ impl SharedAddress {
 
 /// Gate of a contest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = GateView)]
 pub struct GateChange {
     /// Name of the contest.
-    #[serde(default)]
-    #[schema(required = true)]
     pub contest: String,
     /// Current state.
     pub state: ContestState,
     /// Current and future commands.
-    #[serde(flatten, deserialize_with = "read_gate")]
+    #[serde(flatten)]
     pub gate: Gate,
     /// Planned commands that this command removed, because they were for the same time or later.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -130,9 +127,4 @@ pub struct GateChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, format = DateTime, nullable = false)]
     pub opens_at: Option<Timestamp>,
-}
-
-/// Reads a gate without commands if the fields are missing. `default` has no effect on a flattened field.
-fn read_gate<'de, D: Deserializer<'de>>(fields: D) -> Result<Gate, D::Error> {
-    Option::<Gate>::deserialize(fields).map(Option::unwrap_or_default)
 }

@@ -3,9 +3,9 @@
 use jiff::Timestamp;
 use uuid::Uuid;
 
-use crate::{ContestKind, ContestRevision, batch::BatchHeader, definition::RESERVED_NAME, round::parse_log_name};
+use crate::round::parse_log_name;
 
-/// Message from one process to all tally services.
+/// Message from one process to all tally services. Its subject says everything, so it has no body.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Signal {
     /// Sent through a queue behind all ballots that are waiting there. The queue delivers in order, so once a process
@@ -37,9 +37,6 @@ pub enum Signal {
 impl Signal {
     /// CloudEvents type of a signal.
     pub const EVENT_TYPE: &str = "dev.marea.signal.v1";
-    /// Contest name in a signal's body. Releases that do not know signals read the body as an empty batch and record it
-    /// in the ledger of this contest.
-    pub const CONTEST: &str = RESERVED_NAME;
 
     /// Returns the message subject that encodes the signal.
     pub fn to_subject(&self) -> String {
@@ -69,37 +66,11 @@ impl Signal {
             _ => None,
         }
     }
-
-    /// Encodes the body: an empty batch with this id.
-    pub fn to_body(&self, batch: Uuid, now: Timestamp) -> Vec<u8> {
-        let (producer, number) = match self {
-            Self::Marker { sender, number, .. } => (*sender, *number),
-            Self::StaleGates { sender, .. } | Self::UnstoredCount { sender, .. } => (*sender, 1),
-        };
-        let header = BatchHeader {
-            batch,
-            contest: Self::CONTEST.to_owned(),
-            kind: ContestKind::Votes,
-            revision: ContestRevision(0),
-            words: vec![],
-            slot: 0,
-            producer,
-            number,
-            ballots: 0,
-            cumulative: 0,
-            confirmed: 0,
-            last: true,
-            time: now,
-            fields: vec![],
-        };
-        header.encode(&[])
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Batch, LedgerEntry, definition::is_contest_name};
 
     fn signals() -> [Signal; 3] {
         let sender = Uuid::from_u128(1);
@@ -118,17 +89,6 @@ mod tests {
         }
         for other in ["contests/bands", "signals/marker/x/votes-3/7", "signals/", ""] {
             assert_eq!(Signal::from_subject(other), None, "{other}");
-        }
-    }
-
-    #[test]
-    fn releases_without_signals_read_one_as_an_empty_batch() {
-        assert!(is_contest_name(Signal::CONTEST));
-        let (id, now) = (Uuid::from_u128(9), Timestamp::from_second(1_700_000_000).expect("a time"));
-        for signal in signals() {
-            let body = signal.to_body(id, now);
-            let entry = LedgerEntry::all_dead(&Batch::decode(&body).expect("a batch"));
-            assert_eq!((entry.batch, entry.ballots, entry.dead, entry.last), (id, 0, 0, true));
         }
     }
 }

@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 /// hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(try_from = "String", into = "String")]
-#[schema(as = Revision, value_type = String)]
+#[schema(value_type = String)]
 pub struct ContestRevision(pub u64);
 
 impl fmt::Display for ContestRevision {

@@ -229,8 +229,7 @@ impl TryFrom<RankingJson> for Ranking {
         let place = (kind == RankingKind::Count).then(|| json.last_rank.unwrap_or(size as u64 + 1));
         let listed =
             RankingRow { place, value: place.map(|_| RowValue::whole(0)), is_only_listed: true, ..<_>::default() };
-        // Older servers send no total.
-        let total = json.total.unwrap_or(size + json.without_ballots.len());
+        let total = json.total.unwrap_or(size);
         rows.extend(json.without_ballots.into_iter().map(|value| RankingRow { key: vec![value], ..listed.clone() }));
         for RowWithoutValue { key, then } in json.without_value {
             rows.push(RankingRow { key, then: read_then(then)?, ..RankingRow::default() });

@@ -13,7 +13,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use blobs::{
-    Blobs, ChangeMark, PROBE_BODY, PROBE_KEY,
+    Blobs, ChangeMark, PROBE_KEY,
     object::{ObjectBlobs, Options},
 };
 use bytes::Bytes;
@@ -83,7 +83,7 @@ async fn writes_and_deletes_outlast_the_limit() {
 async fn many_replicas_start_and_announce_changes_at_once() {
     let replicas = open_clients(25).await;
     try_join_all(replicas.iter().map(Blobs::check)).await.expect("checked");
-    assert_eq!(replicas[0].get(PROBE_KEY).await.expect("answered").expect("stored"), PROBE_BODY);
+    assert!(replicas[0].get(PROBE_KEY).await.expect("answered").is_some());
 
     let mark = ChangeMark { key: "mark", max_read_age: Duration::MAX };
     let reads = try_join_all(replicas.iter().map(|blobs| mark.announce(blobs, blobs.get(mark.key)))).await;

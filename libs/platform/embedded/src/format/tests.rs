@@ -31,14 +31,14 @@ fn expect_refusal(path: &Path) -> Fault {
 fn a_database_without_a_format_keeps_its_data_and_gets_the_format() {
     let (_folder, path) = create_killed_database();
     let connection = open_checked(&path, "OFF").unwrap();
-    assert_eq!(read_format(&connection).unwrap(), FORMAT_VERSION);
+    assert_eq!(read_format(&connection).unwrap(), STORED_FORMAT);
     assert_eq!(connection.query_row("SELECT n FROM t", [], |row| row.get::<_, i64>(0)).unwrap(), 7);
 }
 
 #[test]
 fn a_newer_format_is_refused() {
     let (_folder, path) = create_killed_database();
-    let found = FORMAT_VERSION + 1;
+    let found = STORED_FORMAT + 1;
     Connection::open(&path).unwrap().pragma_update(None, "user_version", found).unwrap();
     assert_eq!(expect_refusal(&path), Fault::NewerFormat { found });
 }

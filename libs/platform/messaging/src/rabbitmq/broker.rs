@@ -30,7 +30,6 @@ impl Broker {
     }
 
     /// Returns true if the broker has queues without the argument `x-overflow`, which versions before 0.6.0 created.
-    /// Such a version may still run or return, and it fails on a queue with the argument. So new queues lack it, too.
     pub(super) fn has_older_queues(&self) -> bool {
         self.has_older_queues.load(Ordering::Relaxed)
     }

@@ -235,8 +235,8 @@ impl ConsumerSession<'_> {
         let ReceivedMessage { message, mut counters, has_id_and_type } =
             properties::read_message(&delivery.properties, delivery.data);
         let guard = processor.announce_delivery(&message);
-        let is_admitted = !processor.allows_overflow()
-            || shares.is_none_or(|shares| read_tenant(&message.body).is_none_or(|tenant| shares.admit(tag, tenant)));
+        let is_admitted =
+            shares.is_none_or(|shares| read_tenant(&message.body).is_none_or(|tenant| shares.admit(tag, tenant)));
 
         jobs.spawn(async move {
             let result = if !has_id_and_type {

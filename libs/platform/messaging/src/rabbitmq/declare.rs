@@ -46,7 +46,6 @@ impl<'a> Declarer<'a> {
         self.declare_exchange(BALLOTS_EXCHANGE, ExchangeKind::Topic).await?;
         self.declare_exchange(REGISTER_EXCHANGE, ExchangeKind::Direct).await?;
         self.declare_exchange(REGISTERED_EXCHANGE, ExchangeKind::Fanout).await?;
-        // Every version declares this queue first, so it shows whether an older one has set up the broker.
         self.declare_queue(DEAD_LETTER_QUEUE, &[]).await?;
         for queue in TASK_QUEUES {
             if self.broker.needs_queue(queue) {
@@ -137,11 +136,10 @@ impl<'a> Declarer<'a> {
             }
             channel.queue_declare(name.into(), QueueDeclareOptions::durable(), table).await.map(drop)
         };
-        let rejects = !self.broker.has_older_queues();
-        match declare(&self.channel, rejects).await {
+        match declare(&self.channel, true).await {
             Err(error) if has_code(&error, AMQPSoftError::PRECONDITIONFAILED) => {
                 self.channel = open_channel(self.connection).await?;
-                declare(&self.channel, !rejects).await?;
+                declare(&self.channel, false).await?;
                 self.broker.note_older_queue();
                 Ok(())
             }

@@ -194,7 +194,7 @@ async fn count_or_register_queues(
 ) -> Result<usize, BrokerError> {
     match bus.ballots.register.count(bus, group, freshness).await {
         Ok(count @ 1..) => Ok(count),
-        // No queue is registered, although an older version may have created some; or the register cannot be read.
+        // No queue is registered, although a stored installation may have some; or the register cannot be read.
         Ok(0) | Err(_) => search_queues(bus, connection, group, 0).await,
     }
 }
@@ -259,7 +259,7 @@ async fn declare_and_register(
 
 /// Searches without the register for queues from index `from` up, registers them, and returns the number of queues of
 /// the group. The broker logs an error for the first queue that does not exist.
-pub(super) async fn search_queues(
+async fn search_queues(
     bus: &RabbitMqBus,
     connection: &Connection,
     group: &QueueSet,

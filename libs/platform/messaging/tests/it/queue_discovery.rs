@@ -6,8 +6,8 @@ use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use lapin::options::{ExchangeDeleteOptions, QueueBindOptions, QueueDeclareOptions, QueueDeleteOptions};
-use lapin::types::{AMQPValue, FieldTable};
+use lapin::options::{ExchangeDeleteOptions, QueueDeleteOptions};
+use lapin::types::FieldTable;
 use lapin::{Channel, Connection, ConnectionProperties};
 use messaging::rabbitmq::Config;
 use messaging::topology::{
@@ -18,9 +18,6 @@ use serde_json::Value;
 
 use crate::ballots::{ballot_route, batch};
 use crate::support::{Consumer, ScriptedHandler, connect_bus, connect_without_tasks, expect_confirms, wait_until};
-
-/// The pauses between searches double from 30 s, and a busy machine may have reached the third one.
-const SEARCH_TIMEOUT: Duration = Duration::from_secs(180);
 
 fn read_errors(broker: &testkit::RabbitMq) -> Vec<String> {
     broker.log(0).lines().filter(|line| line.contains("[error]")).map(str::to_owned).collect()
@@ -58,7 +55,7 @@ async fn idle_processes_publish_little_and_leave_no_errors_in_the_brokers_log() 
         bus.keep_queues(group, 1, || batch("probe"));
         wait_for_consumers(&bus, &group.member_name(0), 1).await;
     }
-    // The first check also searches for queues of an older version, which logs errors.
+    // The first check also searches for unregistered queues, which logs errors.
     list_group_sizes(&bus).await;
     let before = read_errors(&broker);
     let began = Instant::now();
@@ -89,13 +86,13 @@ async fn channel(url: &str) -> (Connection, Channel) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
-async fn consumers_find_queues_of_an_older_version_and_notice_deleted_ones() {
+async fn consumers_find_unregistered_queues_and_notice_deleted_ones() {
     let Some(broker) = testkit::RabbitMq::shared().await else { return };
     let url = broker.create_vhost("messaging-discovery").await;
     let older = connect_without_tasks(Config::new(&url)).await;
     older.declare_queues(&VOTES, 4).await.unwrap();
     expect_confirms([older.publish(&ballot_route(&VOTES, 3), batch("waits")).await]);
-    // Older versions have no register.
+    // The first release stored no register.
     let (_connection, channel) = channel(&url).await;
     channel.exchange_delete(REGISTER_EXCHANGE.into(), ExchangeDeleteOptions::default()).await.unwrap();
     drop(older);
@@ -113,18 +110,6 @@ async fn consumers_find_queues_of_an_older_version_and_notice_deleted_ones() {
     expect_confirms([newer.publish(&ballot_route(&VOTES, 3), batch("again")).await]);
     handler.wait_for_deliveries("again", 1).await;
     wait_for_consumers(&bus, VOTES.name, 4).await;
-
-    // An older version adds a queue while this one runs.
-    let (name, mut quorum) = (VOTES.member_name(4), FieldTable::default());
-    quorum.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
-    channel.queue_declare(name.as_str().into(), QueueDeclareOptions::durable(), quorum).await.unwrap();
-    let (options, key) = (QueueBindOptions::default(), "#.votes.4".into());
-    channel.queue_bind(name.into(), BALLOTS_EXCHANGE.into(), key, options, FieldTable::default()).await.unwrap();
-    let is_found = async || match bus.queue_depth(VOTES.name).await {
-        Ok(depth) if depth.consumers == 5 => Ok(()),
-        other => Err(format!("{other:?}")),
-    };
-    testkit::until("the next search for queues", SEARCH_TIMEOUT, is_found).await.unwrap();
     consumer.stop().await;
 }
 

@@ -96,7 +96,7 @@ async fn a_full_queue_refuses_ballots_and_tasks_and_keeps_those_that_it_confirme
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
-async fn queues_of_older_versions_are_used_and_new_ones_stay_usable_for_them() {
+async fn stored_queues_without_an_overflow_argument_are_used() {
     let Some(url) = vhost("older").await else { return };
     let (_connection, channel) = channel(&url).await;
     let declare_as_before = async |queue: &str| {
@@ -105,6 +105,7 @@ async fn queues_of_older_versions_are_used_and_new_ones_stay_usable_for_them() {
         channel.queue_declare(queue.into(), QueueDeclareOptions::durable(), arguments).await.unwrap()
     };
     declare_as_before(DEAD_LETTER_QUEUE).await;
+    declare_as_before(&VOTES.member_name(0)).await;
     let bus = connect_bus(Config::new(url)).await;
     assert!(bus.may_drop_when_full());
     expect_confirms([bus.publish(&ballot_route(&VOTES, 0), batch("one")).await]);

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::{Access, Inner};
-use crate::{ChangeWatch, Periodic, Upgrade};
+use crate::{ChangeWatch, Periodic};
 
 /// Pause between two checks for changes. If blob storage stops answering, the next read fails while the last values
 /// are still fresh. From then on, requests use these values without waiting for the store.
@@ -85,9 +85,9 @@ impl ReadHistory {
 impl Access {
     /// Keeps every token and tenant in memory until `shutdown`. Without this, callers are refused while blob storage
     /// does not answer.
-    pub async fn follow_records(&self, upgrade: &Upgrade, shutdown: &CancellationToken) {
+    pub async fn follow_records(&self, shutdown: &CancellationToken) {
         let read_history = &self.0.read_history;
-        let watch = ChangeWatch::new(self.0.records.blobs(), upgrade, ACCESS_CHANGES);
+        let watch = ChangeWatch::new(self.0.records.blobs(), ACCESS_CHANGES);
         let schedule =
             Periodic::every("access", READ_INTERVAL).retry_within(READ_INTERVAL).woken_by(&read_history.changed);
 

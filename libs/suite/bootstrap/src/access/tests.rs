@@ -16,7 +16,6 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-use crate::Upgrade;
 
 async fn create_records() -> Records {
     let database = Database::open_temporary().expect("a database in memory");
@@ -192,7 +191,7 @@ async fn tokens_stay_valid_and_revoked_ones_stay_refused_while_blob_storage_is_d
     let stop = CancellationToken::new();
     let following = tokio::spawn({
         let (access, stop) = (access.clone(), stop.clone());
-        async move { access.follow_records(&Upgrade::open(), &stop).await }
+        async move { access.follow_records(&stop).await }
     });
     assert!(access.authenticate(Some(&bearer(revoked))).await.is_ok());
     records.delete_token(&revoked_token.id).await.expect("deleted");
@@ -252,8 +251,7 @@ async fn an_invalid_record_does_not_prevent_a_complete_read() {
         wait_for_read(&access).await;
         stop.cancel();
     };
-    let upgrade = Upgrade::open();
-    tokio::join!(access.follow_records(&upgrade, &stop), reading);
+    tokio::join!(access.follow_records(&stop), reading);
 }
 
 #[tokio::test]
@@ -263,8 +261,7 @@ async fn a_changed_tenant_takes_effect_after_the_next_read() {
     records.put_token(&token).await.expect("stored");
     let access = Access::require_tokens(records.clone(), &Secret::default());
     let stop = CancellationToken::new();
-    let upgrade = Upgrade::finished();
-    let following = access.follow_records(&upgrade, &stop);
+    let following = access.follow_records(&stop);
     let changing = async {
         for namespace in ["one", "two", "three"] {
             let (name, namespaces) = (name.clone(), vec![namespace.into()]);
@@ -305,7 +302,7 @@ async fn concurrent_requests_share_the_reads_of_their_token_and_tenant() {
 async fn start_idle_follower(records: &Records) -> Access {
     let access = Access::require_tokens(records.clone(), &Secret::default());
     let follower = access.clone();
-    tokio::spawn(async move { follower.follow_records(&Upgrade::finished(), &CancellationToken::new()).await });
+    tokio::spawn(async move { follower.follow_records(&CancellationToken::new()).await });
 
     wait_for_read(&access).await;
     tokio::time::pause();

@@ -8,32 +8,28 @@ use tokio::time::advance;
 
 use super::*;
 
-async fn open_watch(upgrade: &Upgrade) -> ChangeWatch {
+async fn open_watch() -> ChangeWatch {
     let blobs = EmbeddedBlobs::open(Database::open_temporary().expect("opens")).await.expect("tables");
-    ChangeWatch::new(Arc::new(blobs), upgrade, MARK)
+    ChangeWatch::new(Arc::new(blobs), MARK)
 }
 
 #[tokio::test(start_paused = true)]
-async fn idle_reads_become_rare_only_after_the_upgrade() {
-    let upgrade = Upgrade::open();
-    let watch = open_watch(&upgrade).await;
+async fn idle_reads_become_rare() {
+    let watch = open_watch().await;
     let mut reads = vec![];
 
     for minute in 0..70 {
-        if minute == 4 {
-            upgrade.mark_finished();
-        }
         if watch.may_have_changed().await {
             reads.push(minute);
         }
         advance(Duration::from_mins(1)).await;
     }
-    assert_eq!(reads, [0, 1, 2, 3, 4, 5, 65]);
+    assert_eq!(reads, [0, 1, 61]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_reader_misses_no_change_through_slow_writers_and_failed_reads() {
-    let watch = open_watch(&Upgrade::finished()).await;
+    let watch = open_watch().await;
     let mut random = StdRng::seed_from_u64(1);
     // Times at which announced changes reach the store. Their writers do nothing afterwards.
     let mut changes = vec![];

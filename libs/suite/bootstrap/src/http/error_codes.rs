@@ -17,6 +17,8 @@ const fn code(status: u16, code: &'static str, meaning: &'static str) -> ErrorCo
 
 /// All codes, by status.
 pub const ERROR_CODES: &[ErrorCode] = &[
+    code(400, "client-too-new", "The command line is newer than the server. Upgrade the server first."),
+    code(400, "client-too-old", "The command line is too old for this server. Upgrade it."),
     code(400, "empty", "The request has no manifest. Send at least one YAML file."),
     code(400, "empty-body", "The request has no ballot."),
     code(400, "incomplete-body", "The connection ended before the whole body arrived. Send the request again."),

@@ -15,6 +15,7 @@ use tracing::{Instrument, Span, field::Empty};
 use super::{
     BodyLimits, HttpError,
     body::{BodyMemory, LimitedBody, RequestMemory},
+    client_version::{VERSION, VERSION_HEADER, check_client_version, find_client_version},
     extract::too_large,
     guard::{Guard, single_header},
     meters::Meters,
@@ -48,6 +49,7 @@ pub(crate) async fn handle_request(
     let mut response = handled.unwrap_or_else(|_| panic_response(path));
     state.allow_reading(origin, response.headers_mut());
     response.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    response.headers_mut().insert(VERSION_HEADER, HeaderValue::from_static(VERSION));
     // Only for traces: no line is logged in this span afterwards, and recording the status for logs would cost more
     // than the rest of this function.
     if telemetry::sends_traces() {
@@ -86,6 +88,10 @@ impl MiddlewareState {
 
     fn check_head(&self, head: &Parts) -> Result<(), HttpError> {
         single_header(&head.headers, header::HOST.as_str())?;
+        if let Some(version) = find_client_version(&head.headers) {
+            check_client_version(version)?;
+        }
+
         match &self.access {
             Some(access) if access.allows_missing_tokens() => self.guard.check(&head.method, &head.uri, &head.headers),
             _ => Ok(()),

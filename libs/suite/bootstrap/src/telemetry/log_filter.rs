@@ -8,21 +8,9 @@ use crate::config::ConfigError;
 /// login behind its retries. `messaging` logs the causes. The setting can enable these logs.
 const DEFAULTS: &str = "lapin::channel=off,lapin::io_loop=off";
 
-/// Names of crates that users' filters may still contain, each with the crate's current name.
-pub const RENAMED_CRATES: [(&str, &str); 7] = [
-    ("cluster", "apply_engine"),
-    ("domain", "task_model"),
-    ("flow", "system_report"),
-    ("records", "task_records"),
-    ("releases", "version_board"),
-    ("state", "task_states"),
-    ("tasks", "task_history"),
-];
-
 /// Parses a filter such as `info,apply_engine=debug`.
 pub(super) fn parse_filter(filter: &str) -> Result<EnvFilter, ConfigError> {
-    // The old name stays, because a target is a prefix: `cluster` also selects `cluster_applier`.
-    let renamed = filter.split(',').filter_map(rename_target).map(|directive| directive + ",");
+    let renamed = filter.split(',').filter_map(replace_hyphens).map(|directive| directive + ",");
     // Of two directives for one target, the later one applies. No filter hides the warning about itself.
     EnvFilter::try_new(format!("{DEFAULTS},{}=warn,{}{filter}", module_path!(), renamed.collect::<String>()))
         .map_err(|e| ConfigError(format!("the setting `log`: {e}")))
@@ -39,15 +27,11 @@ pub(super) fn warn_about_unknown_level(filter: &str) {
     }
 }
 
-/// Returns a directive with the name that its crate has in logs, if it has an old name or one with hyphens.
-fn rename_target(directive: &str) -> Option<String> {
+/// Returns a directive with the name that its crate has in logs, if that name has hyphens.
+fn replace_hyphens(directive: &str) -> Option<String> {
     let directive = directive.trim();
     let (name, rest) = directive.split_at(directive.find([':', '[', '=']).unwrap_or(directive.len()));
-    if name.contains('-') {
-        return Some(name.replace('-', "_") + rest);
-    }
-    let (_, current) = RENAMED_CRATES.iter().find(|(old, _)| *old == name)?;
-    Some(format!("{current}{rest}"))
+    name.contains('-').then(|| name.replace('-', "_") + rest)
 }
 
 #[cfg(test)]
@@ -67,15 +51,6 @@ mod tests {
                 enabled!(target: "task_records::sweep", Level::DEBUG),
             ]
         })
-    }
-
-    #[test]
-    fn filters_with_the_old_names_of_crates_select_the_same_logs() {
-        assert_eq!(list_debug_targets("info"), [false; 4]);
-        assert_eq!(list_debug_targets("info,cluster=debug"), [true, true, true, false]);
-        assert_eq!(list_debug_targets("cluster::apply=debug,records"), [true, false, false, true]);
-        assert_eq!(list_debug_targets("debug,records=warn"), [true, true, true, false]);
-        assert_eq!(list_debug_targets("apply_engine=warn,cluster=debug"), [false, false, true, false]);
     }
 
     #[test]

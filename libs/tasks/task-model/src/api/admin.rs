@@ -11,9 +11,6 @@ use crate::{TenantName, access::Scope};
 /// Request for a new token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-// `Wanted` is the former name of this type, and `Made` that of `CreatedToken`. The OpenAPI document keeps both, because
-// users rely on them.
-#[cfg_attr(feature = "openapi", schema(as = Wanted))]
 #[serde(deny_unknown_fields)]
 pub struct TokenRequest {
     /// Tenant that the token acts for.
@@ -35,7 +32,6 @@ pub struct TokenRequest {
 /// A new token. Only this response contains the complete token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[cfg_attr(feature = "openapi", schema(as = Made))]
 pub struct CreatedToken<S = BTreeSet<Scope>> {
     /// Complete token, for `Authorization: Bearer`.
     pub token: String,
@@ -53,8 +49,6 @@ pub struct CreatedToken<S = BTreeSet<Scope>> {
     #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub created: Timestamp,
     /// Free-text note.
-    #[serde(default)]
-    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub note: String,
 }
 
@@ -62,7 +56,6 @@ pub struct CreatedToken<S = BTreeSet<Scope>> {
 /// ballots.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[cfg_attr(feature = "openapi", schema(as = DeadLetterView))]
 pub struct DeadLetter {
     /// Id of the message.
     pub id: String,
@@ -76,8 +69,6 @@ pub struct DeadLetter {
     #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub time: Timestamp,
     /// Body as text. A batch of ballots is shown as JSON with its first hundred ballots; other binary data is base64.
-    #[serde(default)]
-    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub body: String,
 }
 
@@ -146,12 +137,4 @@ pub struct TenantUse {
     pub namespaces: Vec<NamespaceState>,
     /// Why the namespaces could not be read.
     pub cluster_problem: Option<String>,
-}
-
-/// State of the upgrade to this version.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct UpgradeState {
-    /// True if no process of the previous version may run any more.
-    pub finished: bool,
 }

@@ -8,15 +8,12 @@ use crate::{ObjectRef, Problem};
 /// Effects of applying a revision.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[cfg_attr(feature = "openapi", schema(as = Plan))]
 pub struct DryRunResult<K = ChangeKind> {
     /// One change per object, in the order of the revision. Deletions come last.
-    #[serde(default, rename = "objects")]
-    #[cfg_attr(feature = "openapi", schema(value_type = Vec<Change>, required = true))]
+    #[serde(rename = "objects")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<Change>))]
     pub changes: Vec<Change<K>>,
     /// Errors that would make the apply fail, and warnings.
-    #[serde(default)]
-    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub problems: Vec<Problem>,
     /// Effects on pods and Jobs. Missing for a deletion, and for files that would be rejected.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -9,7 +9,7 @@ use redis_client::Script;
 /// than these, also if they are repeated, otherwise 0. It is 2, and nothing changes, if the task is purged.
 ///
 /// A hash with 100 fields or more gets the field `last`: its highest revision, a slash, and the version at which that was
-/// true. Scripts that don't know the field, such as those of 0.6.0, outdate it by increasing the version. A smaller
+/// true. In stored data of format 6, the version may have grown without it. A smaller
 /// hash has about 16 revisions at most, so it is read whole.
 pub(super) static ADD_FACTS: Script = Script::new(
     "

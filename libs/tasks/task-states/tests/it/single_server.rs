@@ -96,7 +96,7 @@ async fn a_recent_status_has_the_revisions_that_an_earlier_version_has_added() {
     }
     assert_eq!(read_recent().await, (120, 16));
 
-    // Version 0.6.0 writes only the fact and the version.
+    // Format 6 stored only the fact and the version.
     let fact = Fact { revision: 122, ..task.applied() };
     let hash = format!("marea:{{{}}}", task.key.id);
     let value = format!("{:020}{}", 0, serde_json::to_string(&fact).unwrap());

@@ -23,6 +23,16 @@ impl RedisServer {
         Self::run(Folder::for_server("single-redis"), |_| {}).await
     }
 
+    /// Like [`Self::start`], with the data of a file that Redis has saved.
+    ///
+    /// # Panics
+    /// If the server does not start.
+    pub async fn start_from(dump: &std::path::Path) -> Option<Self> {
+        let folder = Folder::for_server("single-redis");
+        std::fs::copy(dump, folder.path().join("dump.rdb")).expect("a folder of our own is writable");
+        Self::run(folder, |_| {}).await
+    }
+
     /// Starts a server that also accepts encrypted connections with a client certificate, at the returned `rediss://`
     /// URL. Returns `None`, and reports a skipped test, if the server or openssl is not installed.
     ///

@@ -64,7 +64,6 @@ fn render_target(name: &str) -> String {
             (r#"http_requests_total{path="/contests/{contest}/ballots",status="503"}"#, grow(100.0)),
             (r#"http_requests_total{path="/readyz",status="503"}"#, grow(5_000.0)),
             ("ingest_batch_messages_total", grow(1_000.0)),
-            ("ingest_batch_size_count", grow(500.0)),
             ("ingest_batch_size_sum", 100.0 * grow(1_000.0)),
             (r#"marea_dependency_up{dependency="bus"}"#, 0.0),
         ],

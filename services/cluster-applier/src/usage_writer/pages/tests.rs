@@ -69,22 +69,20 @@ async fn full_pages_keep_their_pods() {
 }
 
 #[tokio::test]
-async fn running_pods_of_all_tenants_share_one_write_once_the_upgrade_is_finished() {
-    for (mode, minutes_in_pages) in [(WriteMode::Changes, 5), (WriteMode::WholePages, 150)] {
-        let (records, mut pages) = (open_records().await, UsagePages::default());
-        for now in ["01T10:01", "01T10:29", "01T10:30"] {
-            for name in ["a", "b", "c", "d", "e"] {
-                let pod = describe_pod(name, "01T10:00", now, PodEnd::Open);
-                pages.set_pod(&PodUsage { tenant: name.parse().expect("a name"), ..pod }, at(now));
-            }
-            pages.write_due(&records, at(now), mode).await.expect("stored");
+async fn running_pods_of_all_tenants_share_one_write() {
+    let (records, mut pages) = (open_records().await, UsagePages::default());
+    for now in ["01T10:01", "01T10:29", "01T10:30"] {
+        for name in ["a", "b", "c", "d", "e"] {
+            let pod = describe_pod(name, "01T10:00", now, PodEnd::Open);
+            pages.set_pod(&PodUsage { tenant: name.parse().expect("a name"), ..pod }, at(now));
         }
-        assert_eq!(count_minutes(&records, "01").await, 150);
-
-        // This leaves what 0.6.0 reads.
-        records.blobs().delete_folder("_usage-running/").await.expect("deleted");
-        assert_eq!(count_minutes(&records, "01").await, minutes_in_pages);
+        pages.write_due(&records, at(now), WriteMode::Changes).await.expect("stored");
     }
+    assert_eq!(count_minutes(&records, "01").await, 150);
+
+    // The pages were written only when the pods started.
+    records.blobs().delete_folder("_usage-running/").await.expect("deleted");
+    assert_eq!(count_minutes(&records, "01").await, 5);
 }
 
 #[tokio::test]

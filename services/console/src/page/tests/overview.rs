@@ -23,7 +23,7 @@ fn scaling() -> ScalingSteps {
         "limits": limits, "metrics": [], "reason": { "cause": "metric", "text": EVIL },
     });
     let rule = json!({ "name": "shop/web", "workload": workload, "mode": "active", "limits": limits, "problem": EVIL });
-    let rules: ScalingOverview = serde_json::from_value(json!({ "rules": [rule] })).expect("rules");
+    let rules: ScalingOverview = serde_json::from_value(json!({ "rules": [rule], "problems": [] })).expect("rules");
     ScalingSteps {
         rules: rules.rules,
         file_errors: 0,

@@ -178,7 +178,7 @@ fn the_history_tells_new_credentials_from_a_revert() {
     };
     assert_eq!(heading(Some(1), false), "revert to revision 1");
     assert_eq!(heading(Some(1), true), "revision 1 with new credentials");
-    assert_eq!(heading(None, false), "revert to an earlier revision", "a server of an earlier version");
+    assert_eq!(heading(None, false), "revert to an earlier revision", "a stored fact without the revision");
 }
 
 #[test]

@@ -207,11 +207,12 @@ fn list_pods() -> Value {
         let message = if ready { "" } else { PULL_FAILED };
         json!({
             "name": name, "owner": "ReplicaSet/checkout-7d4b", "ready": ready, "phase": phase, "reason": reason,
-            "message": message,
+            "message": message, "node": "",
         })
     };
     let mut deployment = json!(object("Deployment", "checkout"));
     deployment["health"] = json!("degraded");
     deployment["pods"] = json!([pod("checkout-7d4b-1", ""), pod("checkout-7d4b-2", "ImagePullBackOff")]);
-    json!({ "objects": [deployment] })
+    deployment["events"] = json!([]);
+    json!({ "summary": "", "objects": [deployment] })
 }

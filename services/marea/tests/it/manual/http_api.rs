@@ -7,9 +7,11 @@ use std::{
 
 use bootstrap::http::ERROR_CODES;
 use serde_json::{Map, Value, value::RawValue};
-use testkit::manual::{cell, check_names, check_page};
+use testkit::{
+    check_released_names,
+    manual::{cell, check_page},
+};
 
-use super::INTERFACES;
 use crate::program::Up;
 
 async fn read_document() -> Value {
@@ -60,11 +62,11 @@ fn operations(document: &Value) -> impl Iterator<Item = (String, &str, &Value)> 
 async fn every_route_and_field_keeps_working() {
     let mut names = collect_names(&read_document().await);
     names.extend(ERROR_CODES.iter().map(|code| format!("error {}", code.code)));
-    check_names(&format!("{INTERFACES}/http-api.txt"), &names);
+    check_released_names("http-api", &names);
 }
 
 /// Returns the routes, parameters, schemas and fields of an OpenAPI document.
-pub fn collect_names(document: &Value) -> BTreeSet<String> {
+fn collect_names(document: &Value) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for (method, path, operation) in operations(document) {
         let route = format!("{method} {path}");

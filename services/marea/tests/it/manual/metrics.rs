@@ -9,9 +9,11 @@ use std::{
 
 use bootstrap::telemetry::METRICS;
 use serde::Deserialize;
-use testkit::manual::{cell, check_names, check_page};
+use testkit::{
+    check_released_names,
+    manual::{cell, check_page},
+};
 
-use super::INTERFACES;
 use crate::program::{CONFIG, Up, folder, ok};
 
 /// Far above the moment that counting takes.
@@ -20,7 +22,7 @@ const COUNTED_WITHIN: Duration = Duration::from_secs(30);
 #[test]
 fn every_metric_keeps_working() {
     let names = METRICS.iter().map(|metric| format!("{} {}", metric.name, metric.kind.name())).collect();
-    check_names(&format!("{INTERFACES}/metrics.txt"), &names);
+    check_released_names("metrics", &names);
 }
 
 #[tokio::test]

@@ -7,10 +7,12 @@ use std::{
 };
 
 use bootstrap::{Platform, ProcessContext, ServiceContext, config::Settings};
-use testkit::manual::{cell, check_names, check_page};
+use testkit::{
+    check_released_names,
+    manual::{cell, check_page},
+};
 use tokio_util::sync::CancellationToken;
 
-use super::INTERFACES;
 use crate::program::{marea, ok};
 
 struct Setting {
@@ -87,7 +89,7 @@ fn every_setting_keeps_working() {
     let keys = printed.lines().filter_map(|line| line.split_once(':')).map(|(key, _)| key);
     let keys = keys.filter(|key| !key.starts_with([' ', '-', '#'])).chain(["config", "server"]);
     names.extend(keys.map(|key| format!("up env: MAREA_{}", key.to_ascii_uppercase())));
-    check_names(&format!("{INTERFACES}/settings.txt"), &names);
+    check_released_names("settings", &names);
 }
 
 #[test]
@@ -99,7 +101,7 @@ fn the_manual_lists_every_setting() {
         except in variables `OPTIONAL_MAREA_<SETTING>`, which let one manifest serve several versions and yield to `MAREA_…`. \
         `--print-config` prints the result with secrets hidden. `marea up` takes the same settings for all services at once: \
         `marea up --help`.\n\n\
-        ## Settings of every service\n\n`console` and `kafka-bridge` have only those for logs, traces and shutdown.\n\n"
+        ## Settings of every service\n\n`console` and `kafka-bridge` have only those for logs, traces, shutdown and the stored format.\n\n"
         .to_owned();
     write_table(&mut page, &settings::<Platform>(|_| true));
     for service in services() {

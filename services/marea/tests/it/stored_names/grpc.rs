@@ -2,12 +2,10 @@
 
 use std::{collections::BTreeSet, fs};
 
-use testkit::manual::check_names;
-
-use super::INTERFACES;
+use testkit::check_released_names;
 
 /// Returns every declaration of a protobuf file, with the names of the blocks that contain it.
-pub fn list_declarations(file: &str) -> BTreeSet<String> {
+fn list_declarations(file: &str) -> BTreeSet<String> {
     let (mut declarations, mut blocks) = (BTreeSet::new(), Vec::new());
     for line in file.lines().map(|line| line.split("//").next().unwrap_or_default().trim()) {
         if let Some(block) = line.strip_suffix('{') {
@@ -26,5 +24,5 @@ pub fn list_declarations(file: &str) -> BTreeSet<String> {
 fn the_grpc_interface_keeps_working() {
     let file = testkit::workspace().join("services/ingest/proto/ingest.proto");
     let file = fs::read_to_string(file).expect("the interface of ingest");
-    check_names(&format!("{INTERFACES}/grpc.txt"), &list_declarations(&file));
+    check_released_names("grpc", &list_declarations(&file));
 }

@@ -33,7 +33,7 @@ fn is_busy(tracker: &InFlightTracker) -> bool {
     tracker.create_report(PROCESS);
     let report = tracker.create_report(PROCESS);
     let is_busy = report.was_busy("c", report.check);
-    assert_eq!(report.busy_since["c"] <= report.check, is_busy, "older releases see the same");
+    assert_eq!(report.busy_since["c"] <= report.check, is_busy);
     is_busy
 }
 
@@ -93,13 +93,17 @@ fn signals_are_reported_and_not_treated_as_batches() {
     let marker = |number| Signal::Marker { sender, queue: "votes-1".to_owned(), number };
     let stale = |of, second| Signal::StaleGates { sender: Uuid::from_u128(of), read_at: read_at(second) };
     for signal in [marker(4), marker(6), marker(5), stale(8, 20), stale(9, 30), stale(8, 40)] {
-        let body = signal.to_body(BATCH, Timestamp::UNIX_EPOCH).into();
-        let message =
-            Message::binary(Signal::EVENT_TYPE, "s".to_owned(), &signal.to_subject(), Timestamp::UNIX_EPOCH, body);
+        let message = Message::binary(
+            Signal::EVENT_TYPE,
+            "s".to_owned(),
+            &signal.to_subject(),
+            Timestamp::UNIX_EPOCH,
+            Bytes::new(),
+        );
         assert!(tracker.note_delivery(&message).is_none());
     }
     let report = tracker.create_report(PROCESS);
-    assert_eq!(report.markers, Some(BTreeMap::from([(marker_key(sender, "votes-1"), 6)])));
+    assert_eq!(report.markers, BTreeMap::from([(marker_key(sender, "votes-1"), 6)]));
     // Process 8 has read its gates again, but may have accepted ballots by the old ones until then.
     assert_eq!((report.stale_gates, report.busy_contests.len()), (Some(read_at(20)), 0));
 }

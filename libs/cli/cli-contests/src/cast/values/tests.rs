@@ -54,12 +54,6 @@ fn ids_and_voters_keep_every_digit_or_are_refused() {
 }
 
 #[test]
-fn an_argument_gets_the_type_of_its_field() {
-    assert_eq!(parse_argument(Some(&contest()), "song", "5".to_owned()), json!("5"));
-    assert_eq!(parse_argument(Some(&contest()), "stars", "5.0".to_owned()), json!(5));
-}
-
-#[test]
 fn thousands_are_never_read_as_units() {
     for text in ["12.000", "1,000", "2.500", "-5.000"] {
         for field in ["stars", "mark"] {
@@ -68,7 +62,6 @@ fn thousands_are_never_read_as_units() {
         }
     }
     assert_eq!(converted(json!({ "stars": "1.000.000" })), Ok(json!({ "stars": 1_000_000 })));
-    assert_eq!(parse_argument(Some(&contest()), "stars", "12.000".to_owned()), json!("12.000"));
 }
 
 #[test]

@@ -3,21 +3,15 @@
 use std::collections::HashSet;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
-use back_off::Backoff;
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt, stream};
 use lapin::Connection;
-use tokio::time::Instant;
 
 use super::{ConsumerSession, SessionEnd};
 use crate::BrokerError;
 use crate::rabbitmq::groups;
 use crate::rabbitmq::register::Freshness;
-
-/// Pauses between searches for unregistered queues.
-const SEARCH_BACKOFF: Backoff = Backoff::new(Duration::from_secs(30), Duration::from_secs(3600));
 
 impl ConsumerSession<'_> {
     /// Subscribes to all queues of a group, including queues added later.
@@ -25,13 +19,9 @@ impl ConsumerSession<'_> {
         let mut subscriptions = FuturesUnordered::new();
         let mut subscribed = HashSet::new();
         let was_lost = AtomicBool::new(false);
-        let searches = stream::unfold(None, async |search| {
-            let (mut search, freshness) = if let Some(search) = search {
-                (search, self.bus.ballots.register.wait_for_round().await)
-            } else {
-                (NextSearch::after(SEARCH_BACKOFF), Freshness::Proven)
-            };
-            Some((self.count_queues(connection, freshness, &mut search, &was_lost).await, Some(search)))
+        let searches = stream::unfold(true, async |is_first| {
+            let freshness = if is_first { Freshness::Proven } else { self.bus.ballots.register.wait_for_round().await };
+            Some((self.count_queues(connection, freshness, &was_lost).await, false))
         });
         let mut searches = pin!(searches);
         let mut end = loop {
@@ -72,7 +62,6 @@ impl ConsumerSession<'_> {
         &self,
         connection: &Connection,
         freshness: Freshness,
-        search: &mut NextSearch,
         was_lost: &AtomicBool,
     ) -> Result<usize, BrokerError> {
         // Called only because it removes deleted queues from the register.
@@ -81,27 +70,6 @@ impl ConsumerSession<'_> {
         }
         let count = groups::count_or_declare_queues(self.bus, connection, self.queue, freshness).await?;
         self.bus.kept_groups.add(self.queue, None);
-        if !search.is_due() {
-            return Ok(count);
-        }
-        *search = NextSearch::after(search.backoff.clone());
-        groups::search_queues(self.bus, connection, self.queue, count).await
-    }
-}
-
-/// Next search for unregistered queues, which an older version may create during an upgrade. Each search leaves an
-/// error in the broker's log, so the pauses grow.
-struct NextSearch {
-    at: Instant,
-    backoff: Backoff,
-}
-
-impl NextSearch {
-    fn after(mut backoff: Backoff) -> Self {
-        Self { at: Instant::now() + backoff.next_pause(), backoff }
-    }
-
-    fn is_due(&self) -> bool {
-        Instant::now() >= self.at
+        Ok(count)
     }
 }

@@ -48,7 +48,11 @@ x-platform: &platform
   MAREA_INTERNAL_TOKEN: ${MAREA_INTERNAL_TOKEN:?run docker/init first}
   OPTIONAL_MAREA_SECRETS_KEY: ${MAREA_SECRETS_KEY:-}
 
+x-old-services: &old-services
+  old-services: {condition: service_completed_successfully}
+
 x-stores: &stores
+  <<: *old-services
   rabbitmq-policy: {condition: service_completed_successfully}
   redis: {condition: service_healthy}
   s3: {condition: service_started}
@@ -167,6 +171,7 @@ services:
     network_mode: service:kubernetes
     volumes: ["kubeconfig:/kubeconfig:ro", "${MAREA_SCALING_FOLDER:-./scaling}:/scaling:ro"]
     depends_on:
+      <<: *old-services
       s3: {condition: service_started}
       kubernetes: {condition: service_healthy}
 
@@ -182,6 +187,7 @@ services:
     network_mode: service:kubernetes
     volumes: ["kubeconfig:/kubeconfig:ro"]
     depends_on:
+      <<: *old-services
       s3: {condition: service_started}
       kubernetes: {condition: service_healthy}
 
@@ -229,6 +235,14 @@ services:
       MAREA_SERVER: http://gateway:8080
       # Browsers reach the page over plain HTTP.
       MAREA_SECURE_COOKIE: "false"
+
+  # When the stored format changes, keeps the new services from starting until Compose has stopped all old ones.
+  old-services:
+    image: curlimages/curl:8.16.0
+    environment:
+      STORED_FORMAT: "8"
+    entrypoint: [sh, /old-services]
+    volumes: ["./old-services:/old-services:ro", "format:/home/curl_user"]
 
   # Runs the command line: docker compose -f docker/compose.yaml run --rm marea list
   marea:
@@ -506,5 +520,6 @@ volumes:
   kubernetes:
   kubernetes-node:
   kubeconfig:
+  format:
   prometheus:
   grafana:

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the command line `marea` from its releases:
 #   curl -fsSL https://github.com/@REPOSITORY@/releases/latest/download/install.sh | sh
-# MAREA_VERSION=v0.7.0 selects a version, and MAREA_BIN=/usr/local/bin the folder.
+# MAREA_VERSION=v0.8.0 selects a version, and MAREA_BIN=/usr/local/bin the folder.
 set -eu
 repository=${MAREA_REPOSITORY:-@REPOSITORY@}
 releases=${MAREA_RELEASES:-https://github.com/$repository/releases}

@@ -83,7 +83,11 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           ref: main
-      - run: .github/scripts/set-images dev "$REGISTRY" "$TAG"
+      # The format is that of the commit that was built, not that of a later one.
+      - run: |
+          git fetch --depth 1 origin "$GITHUB_SHA"
+          format=$(git show "$GITHUB_SHA:k8s/base/format.patch.yaml" | grep -Po -m 1 'marea.dev/format: "\K[0-9]+')
+          .github/scripts/set-images dev "$REGISTRY" "$TAG" "$format"
       - name: Commit
         run: |
           git config user.name 'github-actions[bot]'

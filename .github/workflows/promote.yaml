@@ -76,6 +76,4 @@ jobs:
           RUN: ${{ github.server_url }}/${{ github.repository }}/actions/runs/${{ github.run_id }}
         run: |
           tag=$(.github/scripts/set-images --show "$ENVIRONMENT")
-          # During an upgrade in two steps, the services have two tags. The second step reports the new one.
-          if [[ $tag == *+* ]]; then exit 0; fi
           curl -fsS -H "Authorization: Bearer $MAREA_TOKEN" --json "{\"service\": \"marea\", \"environment\": \"$ENVIRONMENT\", \"version\": \"$tag\", \"by\": \"$GITHUB_ACTOR\", \"link\": \"$RUN\"}" "$MAREA_SERVER/versions"

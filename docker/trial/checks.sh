@@ -177,6 +177,21 @@ restart_project() {
   step 'token, votes and task survived'
 }
 
+# Replaces all services, after making the running ones seem to have an earlier stored format.
+check_format_change() {
+  local services=(entrypoint status-worker yaml-manager cluster-applier ingest tally autoscaler versions) began events
+  step 'a change of the stored format'
+  quietly compose run --rm --no-TTY --entrypoint sh old-services -c 'echo 7 >~/format'
+  ! compose up --detach --force-recreate tally >"$work/output" 2>&1 || fail 'a new tally has started beside old services'
+
+  began=$(date +%s.%N)
+  start_project --force-recreate "${services[@]}" gateway
+  events=$(docker events --since "$began" --until "$(date +%s.%N)" --filter event=start --filter event=die \
+    --format '{{.Action}} {{index .Actor.Attributes "com.docker.compose.service"}}')
+  expect 'order of the events' 'die start' "$(grep -Fw "${services[@]/#/-e}" <<<"$events" | cut -d' ' -f1 | uniq | xargs)"
+  wait_for 'the earlier votes' counts_are_exact
+}
+
 run_checks() {
   unset "${!MAREA_@}" "${!COMPOSE_@}"
   export HOME=$work
@@ -194,6 +209,7 @@ run_checks() {
   use_compose "$new_compose"
   restart_project
   check_votes
+  check_format_change
   check_task second
   check_servers_for_tasks
   check_containers

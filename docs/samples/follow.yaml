@@ -31,7 +31,7 @@ spec:
       containers:
         - name: follow
           # Has marea, git, helm and kubectl; see docker/Dockerfile.tools.
-          image: ghcr.io/marea/tools:v0.7.0
+          image: ghcr.io/marea/tools:v0.8.0
           command: [marea, follow]
           args: [https://git.example/shop.git, --path, chart, --name, shop, --every, 60s, --repair]
           env:

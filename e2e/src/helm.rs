@@ -8,6 +8,7 @@ use testkit::{cache_folder, workspace};
 
 use crate::{
     alerts::Webhook,
+    formats,
     installer::TAG,
     step,
     tasks::{SQUARES, run_printed_commands},
@@ -27,9 +28,10 @@ pub async fn check_helm(user: &User, programs: &Path) {
         user.cluster.node.tag_image(&format!("{image}:{TAG}"), &format!("{image}:{NEXT_TAG}"));
     }
     step("the operator has stores and KEDA's APIService", prepare_cluster(user)).await;
-    let notes = step("helm installs Marea", deploy(user, "install", &["values.yaml"])).await;
+    let notes = step("helm installs Marea", install_earlier_format(user)).await;
     step("the chart's notes run a computation", check_notes(user, &notes)).await;
     let keys = read_keys(user).await;
+    step("helm changes the stored format", check_change_of_format(user)).await;
     step("helm upgrades Marea", check_upgrade(user)).await;
     assert_eq!(read_keys(user).await, keys, "an upgrade has changed the generated Secrets");
     step("helm uninstalls Marea, and keeps the tenants", check_uninstallation(user)).await;
@@ -52,12 +54,33 @@ fn helm(user: &User, words: &str) -> Command {
 
 /// Installs or upgrades the release with these files of values. Returns the notes.
 async fn deploy(user: &User, verb: &str, files: &[&str]) -> String {
+    deploy_chart(user, &workspace().join("k8s/helm"), verb, files).await
+}
+
+async fn deploy_chart(user: &User, chart: &Path, verb: &str, files: &[&str]) -> String {
     let mut command = helm(user, &format!("{verb} marea"));
-    command.arg(workspace().join("k8s/helm"));
+    command.arg(chart);
     for file in files {
         command.arg("--values").arg(workspace().join("e2e/helm").join(file));
     }
     run(command).await.expect_success()
+}
+
+/// Installs a copy of the chart that claims another stored format. Returns the notes.
+async fn install_earlier_format(user: &User) -> String {
+    let copy = r#"cp -r k8s/helm ~/chart
+        sed -i -E 's|(marea.dev/format: ).*|\1"1"|; s/MAREA_STORED_FORMAT/UNUSED/' ~/chart/generated/services.yaml"#;
+    user.run_in_repository(copy).await.expect_success();
+    deploy_chart(user, &user.cluster.home().join("chart"), "install", &["values.yaml"]).await
+}
+
+async fn check_change_of_format(user: &User) {
+    let [program] = testkit::find_programs(["kubectl"]).expect("the cluster has it");
+    user.cluster.node.load_program("localhost/kubectl:1", &program);
+    let upgrade = async {
+        deploy(user, "upgrade --set kubectl.image=localhost/kubectl:1", &["values.yaml"]).await;
+    };
+    formats::check_change_of_format(user, NAMESPACE, upgrade).await;
 }
 
 async fn marea(user: &User, token: &str, words: &str) -> String {
@@ -112,7 +135,11 @@ async fn check_upgrade(user: &User) {
         "metadata": {"name": "own-stores", "namespace": NAMESPACE}, "data": data})]);
     kubectl(user, "create secret generic own-settings --from-literal currency=CHF").await;
 
-    deploy(user, "upgrade", &["values.yaml", "upgrade.yaml"]).await;
+    let upgrade = async {
+        deploy(user, "upgrade", &["values.yaml", "upgrade.yaml"]).await;
+    };
+    formats::check_pod_by_pod(user, NAMESPACE, upgrade).await;
+    assert_eq!(kubectl(user, "get jobs -o name").await, "");
     let images = kubectl(user, "get deployments --selector marea.dev/part=service -o jsonpath={..image}").await;
     assert!(images.split(' ').all(|image| image.ends_with(NEXT_TAG)), "{images}");
     await_ok("a HorizontalPodAutoscaler without metrics keeps its minimum", async || {

@@ -78,7 +78,11 @@ async fn submit_until(user: &User, prefix: &str, end: &CancellationToken) -> Vec
 
 /// Runs a check while votes and tasks arrive. Then checks that each accepted vote counts once, and each task is done.
 pub async fn run_under_load(user: &User, name: &str, check: impl Future<Output = ()>) {
-    let before = count_ballots(user, "bands").await;
+    run_under_load_from(user, count_ballots(user, "bands").await, name, check).await;
+}
+
+/// Does the same for a contest that has accepted this many votes before, but may not have counted them.
+pub async fn run_under_load_from(user: &User, before: u64, name: &str, check: impl Future<Output = ()>) {
     let end = CancellationToken::new();
     let checking = async {
         Box::pin(check).await;

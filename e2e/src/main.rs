@@ -6,6 +6,7 @@
 mod alerts;
 mod contests;
 mod faults;
+mod formats;
 mod ha;
 mod helm;
 mod installer;
@@ -36,7 +37,7 @@ struct Cli {
     /// Test nothing: open a shell on an empty cluster that has Marea's images, to try k8s/install by hand.
     #[arg(long, conflicts_with_all = ["only", "short"])]
     shell: bool,
-    /// Folder with the programs of the version to upgrade from [default: the same programs under another tag].
+    /// Folder with the programs of the version to upgrade from [default: the same programs, as if of another format].
     #[arg(long, value_name = "FOLDER")]
     other: Option<PathBuf>,
 }
@@ -47,7 +48,7 @@ enum Part {
     New,
     /// An installation with Prometheus, in which a HorizontalPodAutoscaler adds pods and the page /system shows it.
     Scaling,
-    /// An installation that was made by hand, which k8s/install takes over and upgrades under load.
+    /// An installation that was made by hand, which k8s/install upgrades under load: to another stored format, and pod by pod.
     Upgrade,
     /// An installation with Kueue, which two teams share.
     Teams,

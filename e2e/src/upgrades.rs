@@ -2,13 +2,19 @@
 //!
 //! Docker, kind, k3d and minikube cannot run without a registry. Stand-ins record how the script calls them.
 
-use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
+use std::{
+    fs,
+    os::unix::fs::{PermissionsExt as _, symlink},
+    path::Path,
+};
 
+use serde_json::json;
 use testkit::workspace;
 
 use crate::{
-    installer::{list_pod_ids, read_secrets},
-    load::{cast, count_ballots, read_state, run_under_load},
+    formats,
+    installer::{TAG, install, list_pod_ids, read_secrets},
+    load::{cast, count_ballots, read_state, run_under_load, run_under_load_from},
     step,
     user::{Ran, User, assert_says, await_ok, run},
 };
@@ -25,8 +31,15 @@ pub async fn check_upgrades(user: &User, old_programs: &Path, new_programs: &Pat
         user.cluster.node.tag_image(&format!("localhost/marea/{name}:dev"), &format!("docker.io/marea/{name}:dev"));
     }
     let programs = user.cluster.load_marea(new_programs, NEW_TAG);
+    for name in &programs {
+        let image = format!("localhost/marea/{name}");
+        user.cluster.node.tag_image(&format!("{image}:{NEW_TAG}"), &format!("{image}:{TAG}"));
+    }
+    // It has to work with both versions.
+    user.use_command_line(old_programs.join("marea"));
     step("Marea is installed by hand", install_by_hand(user)).await;
     let secrets = read_secrets(user).await;
+    step("a change of format does all waiting work once", Box::pin(check_change_of_format(user))).await;
 
     let upgrade = async {
         let (ran, calls) = install_with_stand_ins(user, "kind-lab", "").await;
@@ -41,12 +54,40 @@ pub async fn check_upgrades(user: &User, old_programs: &Path, new_programs: &Pat
             assert_says(&calls, &format!("kind load docker-image --name lab localhost/marea/{name}:{NEW_TAG}\n"));
         }
     };
-    step("an upgrade under load loses nothing", run_under_load(user, "upgrade", upgrade)).await;
+    let upgrade = Box::pin(formats::check_pod_by_pod(user, "marea", upgrade));
+    step("the same format is replaced pod by pod", run_under_load(user, "upgrade", upgrade)).await;
     step("passwords, tokens and results are kept", check_kept_data(user, &secrets)).await;
     step("k3d and minikube get the images", check_other_loaders(user)).await;
+    step("a newer format is refused", check_newer_format(user)).await;
 }
 
-/// Applies the overlay with its public passwords, creates the other Secrets with kubectl, and stores some data.
+/// Upgrades while the queues hold votes and tasks, and more of them arrive.
+async fn check_change_of_format(user: &User) {
+    user.kubectl("set env deployment/entrypoint MAREA_CURRENCY=CHF").await;
+    user.kubectl("rollout status deployment/entrypoint --timeout 6m").await;
+    let counted = count_ballots(user, "bands").await;
+    formats::fill_queues(user).await;
+
+    let upgrade = async {
+        let ran = install(user, &format!("--tag {TAG}")).await;
+        assert_says(&ran.err, "the old services stop before the new ones start");
+        ran.expect_success();
+    };
+    let upgrade = formats::check_change_of_format(user, "marea", upgrade);
+    run_under_load_from(user, counted + formats::WAITING_VOTES, "format", upgrade).await;
+
+    formats::check_waiting_tasks(user).await;
+    assert_says(&user.kubectl("set env deployment/entrypoint --list").await, "MAREA_CURRENCY=CHF");
+}
+
+async fn check_newer_format(user: &User) {
+    user.kubectl("label --overwrite deployment/entrypoint marea.dev/format=99").await;
+    let pods = list_pod_ids(user).await;
+    assert_says(&install(user, &format!("--tag {TAG}")).await.err, "has the stored format 99");
+    assert_eq!(list_pod_ids(user).await, pods);
+}
+
+/// Applies the overlay with its public passwords and no format, creates the other Secrets with kubectl, and stores some data.
 async fn install_by_hand(user: &User) {
     let host = "task-servers.marea";
     let password = "0123456789abcdef".repeat(4);
@@ -62,7 +103,12 @@ async fn install_by_hand(user: &User) {
     ] {
         user.kubectl(&format!("create secret generic {}", secret.replace(' ', " --from-literal="))).await;
     }
-    user.cluster.kubectl(&format!("apply --server-side -k {}", workspace().join("k8s/overlays/single").display()));
+    let overlay = user.cluster.home().join("overlay");
+    fs::create_dir(&overlay).expect("a folder of our own is writable");
+    symlink(workspace().join("k8s/overlays/single"), overlay.join("single")).expect("a folder of our own is writable");
+    let kustomization = json!({"resources": ["single"], "patches": [formats::describe_patch_without_format()]});
+    user.write("overlay/kustomization.yaml", &kustomization.to_string());
+    user.cluster.kubectl("apply --server-side -k overlay");
     user.kubectl("wait --for condition=Available deployment --selector marea.dev/part=service --timeout 6m").await;
     user.kubectl("rollout status statefulset/task-servers deployment/front --timeout 6m").await;
     let administer = async |words: &str| {

@@ -1,6 +1,6 @@
 //! The programs that a user of the cluster runs.
 
-use std::{process::Command, sync::OnceLock, time::Duration};
+use std::{path::PathBuf, process::Command, sync::OnceLock, time::Duration};
 
 use serde_json::Value;
 use testkit::{FullCluster, until, workspace};
@@ -15,6 +15,8 @@ pub struct User {
     pub cluster: FullCluster,
     pub http: reqwest::Client,
     login: OnceLock<Login>,
+    /// Replaces `marea` in commands, but not in scripts.
+    command_line: OnceLock<PathBuf>,
 }
 
 /// Address of Marea, and the token of the tenant `demo`.
@@ -82,12 +84,22 @@ pub fn read_commands(page: &str, heading: &str) -> Vec<String> {
 
 impl User {
     pub async fn start() -> Option<Self> {
-        Some(Self { cluster: FullCluster::start().await?, http: testkit::http(), login: OnceLock::new() })
+        Some(Self {
+            cluster: FullCluster::start().await?,
+            http: testkit::http(),
+            login: OnceLock::new(),
+            command_line: OnceLock::new(),
+        })
     }
 
     /// Uses a token from now on.
     pub fn log_in(&self, token: String) {
         self.login.set(Login { url: self.cluster.find_front(), token }).expect("only one login per cluster");
+    }
+
+    /// Uses another build of `marea` from now on.
+    pub fn use_command_line(&self, program: PathBuf) {
+        self.command_line.set(program).expect("only one other build per cluster");
     }
 
     pub fn login(&self) -> &Login {
@@ -100,7 +112,10 @@ impl User {
 
     /// Returns a command with arguments that spaces separate.
     pub fn command(&self, program: &str, words: &str) -> Command {
-        let mut command = self.cluster.command(program);
+        let mut command = match self.command_line.get() {
+            Some(other) if program == "marea" => self.cluster.command(other),
+            _ => self.cluster.command(program),
+        };
         command.args(words.split_whitespace());
         if let Some(login) = self.login.get() {
             command.env("MAREA_SERVER", &login.url).env("MAREA_TOKEN", &login.token);

@@ -44,7 +44,7 @@ spec:
             - name: MAREA_DRAW_KEY
               valueFrom: {secretKeyRef: {name: marea-ingest, key: draw-key, optional: true}}
             - {name: MAREA_CONTESTS, value: /etc/marea/contests}
-            # The network policy admits only gateways, Prometheus and kafka-bridge. Optional, because an environment may run an older image.
+            # The network policy admits only gateways, Prometheus and kafka-bridge.
             - {name: OPTIONAL_MAREA_TRUSTED_PROXIES, value: "10.0.0.0/8,100.64.0.0/10,172.16.0.0/12,192.168.0.0/16,fc00::/7"}
             # For the Service `votes` of the component `front`.
             - {name: OPTIONAL_MAREA_DIRECT_LISTEN, value: "0.0.0.0:8089"}

@@ -20,6 +20,8 @@ resources:
 configurations: [images.config.yaml]
 components: [service]
 patches:
+  - path: format.patch.yaml
+    target: {kind: Deployment, labelSelector: marea.dev/part=service}
   - path: platform.patch.yaml
     target: {kind: Deployment, labelSelector: marea.dev/platform=true}
   # Comes before the service's own `envFrom`, which therefore takes precedence.

@@ -67,6 +67,11 @@ front:
   # By default the nginx image in k8s/front.
   image: ""
 
+# Stops the old services when an upgrade changes the stored format (docs/operation/upgrade.md).
+kubectl:
+  # An image whose entry point is kubectl. By default that in k8s/stop-old-services.
+  image: ""
+
 # An Ingress to `front`, for HTTP. docs/operation/helm.md says what its controller has to allow.
 ingress:
   enabled: false

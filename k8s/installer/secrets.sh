@@ -77,7 +77,7 @@ ensure_store_secrets() {
   fi
 
   copy_overlay_secrets
-  # Only for a new installation: during an upgrade, the old pods could not read encrypted revisions.
+  # Only for a new installation: an existing one may set its key elsewhere, or have backups that lack it.
   has_secret stores || ensure_secret marea-keys "secrets-key=$(random 32)"
   # The other Secrets take their passwords from this one, so an interrupted run can be repeated.
   ensure_secret stores "${keys[@]}"

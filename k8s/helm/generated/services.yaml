@@ -537,6 +537,7 @@ metadata:
   labels:
     app.kubernetes.io/name: autoscaler
     app.kubernetes.io/part-of: marea
+    marea.dev/format: "8"
     marea.dev/part: service
   name: autoscaler
   namespace: "@namespace@"
@@ -557,6 +558,7 @@ spec:
       labels:
         app.kubernetes.io/name: autoscaler
         app.kubernetes.io/part-of: marea
+        marea.dev/format: "8"
     spec:
       affinity:
         podAntiAffinity:
@@ -567,9 +569,33 @@ spec:
                   app.kubernetes.io/name: autoscaler
               topologyKey: kubernetes.io/hostname
             weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values:
+                - autoscaler
+                - cluster-applier
+                - console
+                - entrypoint
+                - ingest
+                - status-worker
+                - tally
+                - versions
+                - yaml-manager
+              matchLabels:
+                app.kubernetes.io/part-of: marea
+            mismatchLabelKeys:
+            - marea.dev/format
+            topologyKey: kubernetes.io/os
       automountServiceAccountToken: true
       containers:
       - env:
+        - name: MAREA_STORED_FORMAT
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['marea.dev/format']
         - name: POD_IP
           valueFrom:
             fieldRef:
@@ -675,6 +701,7 @@ metadata:
   labels:
     app.kubernetes.io/name: cluster-applier
     app.kubernetes.io/part-of: marea
+    marea.dev/format: "8"
     marea.dev/part: service
     marea.dev/platform: "true"
   name: cluster-applier
@@ -695,6 +722,7 @@ spec:
       labels:
         app.kubernetes.io/name: cluster-applier
         app.kubernetes.io/part-of: marea
+        marea.dev/format: "8"
     spec:
       affinity:
         podAntiAffinity:
@@ -705,6 +733,26 @@ spec:
                   app.kubernetes.io/name: cluster-applier
               topologyKey: kubernetes.io/hostname
             weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values:
+                - autoscaler
+                - cluster-applier
+                - console
+                - entrypoint
+                - ingest
+                - status-worker
+                - tally
+                - versions
+                - yaml-manager
+              matchLabels:
+                app.kubernetes.io/part-of: marea
+            mismatchLabelKeys:
+            - marea.dev/format
+            topologyKey: kubernetes.io/os
       automountServiceAccountToken: true
       containers:
       - env:
@@ -724,6 +772,10 @@ spec:
               key: blobs-options
               name: marea-platform
               optional: true
+        - name: MAREA_STORED_FORMAT
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['marea.dev/format']
         - name: OPTIONAL_MAREA_SECRETS_KEY
           valueFrom:
             secretKeyRef:
@@ -864,6 +916,7 @@ metadata:
   labels:
     app.kubernetes.io/name: console
     app.kubernetes.io/part-of: marea
+    marea.dev/format: "8"
     marea.dev/part: service
   name: console
   namespace: "@namespace@"
@@ -883,6 +936,7 @@ spec:
       labels:
         app.kubernetes.io/name: console
         app.kubernetes.io/part-of: marea
+        marea.dev/format: "8"
     spec:
       affinity:
         podAntiAffinity:
@@ -893,9 +947,33 @@ spec:
                   app.kubernetes.io/name: console
               topologyKey: kubernetes.io/hostname
             weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values:
+                - autoscaler
+                - cluster-applier
+                - console
+                - entrypoint
+                - ingest
+                - status-worker
+                - tally
+                - versions
+                - yaml-manager
+              matchLabels:
+                app.kubernetes.io/part-of: marea
+            mismatchLabelKeys:
+            - marea.dev/format
+            topologyKey: kubernetes.io/os
       automountServiceAccountToken: false
       containers:
       - env:
+        - name: MAREA_STORED_FORMAT
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['marea.dev/format']
         - name: MAREA_EMBED_TOKEN
           valueFrom:
             secretKeyRef:
@@ -975,6 +1053,7 @@ metadata:
   labels:
     app.kubernetes.io/name: entrypoint
     app.kubernetes.io/part-of: marea
+    marea.dev/format: "8"
     marea.dev/part: service
     marea.dev/platform: "true"
   name: entrypoint
@@ -995,6 +1074,7 @@ spec:
       labels:
         app.kubernetes.io/name: entrypoint
         app.kubernetes.io/part-of: marea
+        marea.dev/format: "8"
     spec:
       affinity:
         podAntiAffinity:
@@ -1005,6 +1085,26 @@ spec:
                   app.kubernetes.io/name: entrypoint
               topologyKey: kubernetes.io/hostname
             weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values:
+                - autoscaler
+                - cluster-applier
+                - console
+                - entrypoint
+                - ingest
+                - status-worker
+                - tally
+                - versions
+                - yaml-manager
+              matchLabels:
+                app.kubernetes.io/part-of: marea
+            mismatchLabelKeys:
+            - marea.dev/format
+            topologyKey: kubernetes.io/os
       automountServiceAccountToken: false
       containers:
       - env:
@@ -1024,6 +1124,10 @@ spec:
               key: blobs-options
               name: marea-platform
               optional: true
+        - name: MAREA_STORED_FORMAT
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['marea.dev/format']
         - name: OPTIONAL_MAREA_SECRETS_KEY
           valueFrom:
             secretKeyRef:
@@ -1226,6 +1330,7 @@ metadata:
   labels:
     app.kubernetes.io/name: ingest
     app.kubernetes.io/part-of: marea
+    marea.dev/format: "8"
     marea.dev/part: service
     marea.dev/platform: "true"
   name: ingest
@@ -1246,6 +1351,7 @@ spec:
       labels:
         app.kubernetes.io/name: ingest
         app.kubernetes.io/part-of: marea
+        marea.dev/format: "8"
     spec:
       affinity:
         podAntiAffinity:
@@ -1256,6 +1362,26 @@ spec:
                   app.kubernetes.io/name: ingest
               topologyKey: kubernetes.io/hostname
             weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values:
+                - autoscaler
+                - cluster-applier
+                - console
+                - entrypoint
+                - ingest
+                - status-worker
+                - tally
+                - versions
+                - yaml-manager
+              matchLabels:
+                app.kubernetes.io/part-of: marea
+            mismatchLabelKeys:
+            - marea.dev/format
+            topologyKey: kubernetes.io/os
       automountServiceAccountToken: false
       containers:
       - env:
@@ -1275,6 +1401,10 @@ spec:
               key: blobs-options
               name: marea-platform
               optional: true
+        - name: MAREA_STORED_FORMAT
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['marea.dev/format']
         - name: MAREA_ADMIN_TOKEN
           valueFrom:
             secretKeyRef:
@@ -1508,6 +1638,7 @@ metadata:
   labels:
     app.kubernetes.io/name: status-worker
     app.kubernetes.io/part-of: marea
+    marea.dev/format: "8"
     marea.dev/part: service
     marea.dev/platform: "true"
   name: status-worker
@@ -1528,6 +1659,7 @@ spec:
       labels:
         app.kubernetes.io/name: status-worker
         app.kubernetes.io/part-of: marea
+        marea.dev/format: "8"
     spec:
       affinity:
         podAntiAffinity:
@@ -1538,6 +1670,26 @@ spec:
                   app.kubernetes.io/name: status-worker
               topologyKey: kubernetes.io/hostname
             weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values:
+                - autoscaler
+                - cluster-applier
+                - console
+                - entrypoint
+                - ingest
+                - status-worker
+                - tally
+                - versions
+                - yaml-manager
+              matchLabels:
+                app.kubernetes.io/part-of: marea
+            mismatchLabelKeys:
+            - marea.dev/format
+            topologyKey: kubernetes.io/os
       automountServiceAccountToken: false
       containers:
       - env:
@@ -1557,6 +1709,10 @@ spec:
               key: blobs-options
               name: marea-platform
               optional: true
+        - name: MAREA_STORED_FORMAT
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['marea.dev/format']
         - name: MAREA_INTERNAL_TOKEN
           valueFrom:
             secretKeyRef:
@@ -1643,6 +1799,7 @@ metadata:
   labels:
     app.kubernetes.io/name: tally
     app.kubernetes.io/part-of: marea
+    marea.dev/format: "8"
     marea.dev/part: service
     marea.dev/platform: "true"
   name: tally
@@ -1663,6 +1820,7 @@ spec:
       labels:
         app.kubernetes.io/name: tally
         app.kubernetes.io/part-of: marea
+        marea.dev/format: "8"
     spec:
       affinity:
         podAntiAffinity:
@@ -1673,6 +1831,26 @@ spec:
                   app.kubernetes.io/name: tally
               topologyKey: kubernetes.io/hostname
             weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values:
+                - autoscaler
+                - cluster-applier
+                - console
+                - entrypoint
+                - ingest
+                - status-worker
+                - tally
+                - versions
+                - yaml-manager
+              matchLabels:
+                app.kubernetes.io/part-of: marea
+            mismatchLabelKeys:
+            - marea.dev/format
+            topologyKey: kubernetes.io/os
       automountServiceAccountToken: false
       containers:
       - env:
@@ -1692,6 +1870,10 @@ spec:
               key: blobs-options
               name: marea-platform
               optional: true
+        - name: MAREA_STORED_FORMAT
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['marea.dev/format']
         - name: MALLOC_ARENA_MAX
           value: "2"
         - name: MALLOC_TRIM_THRESHOLD_
@@ -1784,6 +1966,7 @@ metadata:
   labels:
     app.kubernetes.io/name: versions
     app.kubernetes.io/part-of: marea
+    marea.dev/format: "8"
     marea.dev/part: service
   name: versions
   namespace: "@namespace@"
@@ -1804,6 +1987,7 @@ spec:
       labels:
         app.kubernetes.io/name: versions
         app.kubernetes.io/part-of: marea
+        marea.dev/format: "8"
     spec:
       affinity:
         podAntiAffinity:
@@ -1814,9 +1998,33 @@ spec:
                   app.kubernetes.io/name: versions
               topologyKey: kubernetes.io/hostname
             weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values:
+                - autoscaler
+                - cluster-applier
+                - console
+                - entrypoint
+                - ingest
+                - status-worker
+                - tally
+                - versions
+                - yaml-manager
+              matchLabels:
+                app.kubernetes.io/part-of: marea
+            mismatchLabelKeys:
+            - marea.dev/format
+            topologyKey: kubernetes.io/os
       automountServiceAccountToken: true
       containers:
       - env:
+        - name: MAREA_STORED_FORMAT
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['marea.dev/format']
         - name: MAREA_ADMIN_TOKEN
           valueFrom:
             secretKeyRef:
@@ -1904,6 +2112,7 @@ metadata:
   labels:
     app.kubernetes.io/name: yaml-manager
     app.kubernetes.io/part-of: marea
+    marea.dev/format: "8"
     marea.dev/part: service
     marea.dev/platform: "true"
   name: yaml-manager
@@ -1924,6 +2133,7 @@ spec:
       labels:
         app.kubernetes.io/name: yaml-manager
         app.kubernetes.io/part-of: marea
+        marea.dev/format: "8"
     spec:
       affinity:
         podAntiAffinity:
@@ -1934,6 +2144,26 @@ spec:
                   app.kubernetes.io/name: yaml-manager
               topologyKey: kubernetes.io/hostname
             weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values:
+                - autoscaler
+                - cluster-applier
+                - console
+                - entrypoint
+                - ingest
+                - status-worker
+                - tally
+                - versions
+                - yaml-manager
+              matchLabels:
+                app.kubernetes.io/part-of: marea
+            mismatchLabelKeys:
+            - marea.dev/format
+            topologyKey: kubernetes.io/os
       automountServiceAccountToken: false
       containers:
       - env:
@@ -1953,6 +2183,10 @@ spec:
               key: blobs-options
               name: marea-platform
               optional: true
+        - name: MAREA_STORED_FORMAT
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['marea.dev/format']
         - name: OPTIONAL_MAREA_SECRETS_KEY
           valueFrom:
             secretKeyRef:

@@ -111,7 +111,13 @@ console:
   {{- $_ := set $deployment.spec "replicas" $options.minReplicas -}}
 {{- end -}}
 {{- with $options.resources }}{{ $_ := mergeOverwrite $container.resources . }}{{ end -}}
+{{- $required := "requiredDuringSchedulingIgnoredDuringExecution" -}}
+{{- $formatRules := dig "affinity" "podAntiAffinity" $required list $template.spec -}}
 {{- with $options.pod }}{{ $_ := mergeOverwrite $template.spec . }}{{ end -}}
+{{- /* The user's rules must not replace the one that keeps stored formats apart. */ -}}
+{{- with dig "affinity" "podAntiAffinity" $required list ($options.pod | default dict) -}}
+  {{- $_ := concat . $formatRules | set $template.spec.affinity.podAntiAffinity $required -}}
+{{- end -}}
 {{- with $options.volumes }}{{ $_ := concat ($template.spec.volumes | default list) . | set $template.spec "volumes" }}{{ end -}}
 {{- with $options.volumeMounts }}{{ $_ := concat ($container.volumeMounts | default list) . | set $container "volumeMounts" }}{{ end -}}
 {{- end -}}

@@ -1,5 +1,9 @@
 {{- /* Refuses values that values.schema.json could only refuse without saying what to do. Prints no object. */ -}}
 
+{{- $release := regexFind `^v[0-9]+\.[0-9]+\.` (toString .Values.image.tag) -}}
+{{- if and $release (not (hasPrefix $release .Chart.AppVersion)) -}}
+  {{- fail (printf "image.tag is %s, but this chart is for %s: change the tag, or use the chart of that version" .Values.image.tag .Chart.AppVersion) -}}
+{{- end -}}
 {{- if not .Values.stores.blobs -}}
   {{- fail "stores.blobs is missing: name a folder in your object storage, such as s3://BUCKET/PREFIX" -}}
 {{- end -}}

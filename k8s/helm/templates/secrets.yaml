@@ -21,7 +21,7 @@ data:
 {{- if not .Values.keys.existingSecret }}
 {{- range $name, $keys := dict "marea-admin" (list "token") "marea-keys" (list "internal-token" "draw-key" "task-secret") }}
 {{- $existing := (lookup "v1" "Secret" $.Release.Namespace $name).data | default dict }}
-{{- /* An upgrade does not add this key, because the old pods could not read encrypted revisions. */}}
+{{- /* An upgrade does not add this key, because the backups of an existing installation would lack it. */}}
 {{- if and (eq $name "marea-keys") (or (not $existing) (get $existing "secrets-key")) }}
 {{- $keys = append $keys "secrets-key" }}
 {{- end }}

@@ -2,7 +2,9 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../../base]
-components: [../../gateway, ../../front, ../../remote-cluster, ../../remote-stores, ../../monitoring/operator, ../../monitoring/operator-cluster, ../../monitoring/dashboards, ../../gke, ../../argocd/keep-data]
+components: [../../gateway, ../../front, ../../remote-cluster, ../../remote-stores, ../../monitoring/operator, ../../monitoring/operator-cluster, ../../monitoring/dashboards, ../../gke, ../../argocd/keep-data, ../../stop-old-services]
+# Stored format of these images.
+labels: [{pairs: {marea.dev/format: "8"}, includeTemplates: true}]
 images:
   - {name: marea/autoscaler, newName: ghcr.io/marea/autoscaler, newTag: edge}
   - {name: marea/entrypoint, newName: ghcr.io/marea/entrypoint, newTag: edge}

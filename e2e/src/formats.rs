@@ -30,16 +30,21 @@ struct Pod {
     is_serving: bool,
 }
 
-/// Returns a patch that removes everything about formats from a service, as in the manifests of 0.7.0.
-pub fn describe_patch_without_format() -> Value {
+/// Returns patches that remove everything about formats from the services, as in the manifests of 0.7.0.
+pub fn describe_patches_without_format() -> [Value; 2] {
     let container = json!({"name": "service", "env": [{"name": "MAREA_STORED_FORMAT", "$patch": "delete"}]});
-    let affinity = json!({"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": null}});
-    let template =
-        json!({"metadata": {"labels": {FORMAT: null}}, "spec": {"affinity": affinity, "containers": [container]}});
-    let metadata = json!({"name": "any", "labels": {FORMAT: null}});
-    let patch =
-        json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": {"template": template}});
-    json!({"target": {"kind": "Deployment", "labelSelector": "marea.dev/part=service"}, "patch": patch.to_string()})
+    let spec = json!({"template": {"spec": {"containers": [container]}}});
+    let variable = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "any"}, "spec": spec});
+
+    let paths = [
+        "/metadata/labels/marea.dev~1format",
+        "/spec/template/metadata/labels/marea.dev~1format",
+        "/spec/template/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution",
+    ];
+    let removals = json!(paths.map(|path| json!({"op": "remove", "path": path})));
+
+    let target = json!({"kind": "Deployment", "labelSelector": "marea.dev/part=service"});
+    [variable, removals].map(|patch| json!({"target": target, "patch": patch.to_string()}))
 }
 
 /// Leaves votes and tasks in the queues. Their consumers stay down until an upgrade replaces their images.

@@ -75,8 +75,13 @@ async fn install_earlier_format(user: &User) -> String {
 }
 
 async fn check_change_of_format(user: &User) {
-    let [program] = testkit::find_programs(["kubectl"]).expect("the cluster has it");
-    user.cluster.node.load_program("localhost/kubectl:1", &program);
+    // This kubectl needs the system's loader, although it names no library.
+    let copy = r"mkdir ~/image && cp -L $(command -v kubectl) ~/image
+        cp -L --parents $(ldd /bin/sh | grep -o '/[^ ]*') ~/image";
+    user.run_in_repository(copy).await.expect_success();
+    let config = json!({"Entrypoint": ["/kubectl"]});
+    user.cluster.node.load_image("localhost/kubectl:1", &config, &[&user.cluster.home().join("image")]);
+
     let upgrade = async {
         deploy(user, "upgrade --set kubectl.image=localhost/kubectl:1", &["values.yaml"]).await;
     };

@@ -106,7 +106,7 @@ async fn install_by_hand(user: &User) {
     let overlay = user.cluster.home().join("overlay");
     fs::create_dir(&overlay).expect("a folder of our own is writable");
     symlink(workspace().join("k8s/overlays/single"), overlay.join("single")).expect("a folder of our own is writable");
-    let kustomization = json!({"resources": ["single"], "patches": [formats::describe_patch_without_format()]});
+    let kustomization = json!({"resources": ["single"], "patches": formats::describe_patches_without_format()});
     user.write("overlay/kustomization.yaml", &kustomization.to_string());
     user.cluster.kubectl("apply --server-side -k overlay");
     user.kubectl("wait --for condition=Available deployment --selector marea.dev/part=service --timeout 6m").await;

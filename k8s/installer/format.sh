@@ -6,7 +6,7 @@ check_format() {
   local installed
   format=$(sed -n 's/^  labels: {marea.dev\/format: "\([0-9]*\)"}$/\1/p' "$here/base/format.patch.yaml")
   installed=$(in_marea get deployment entrypoint --ignore-not-found -o 'jsonpath={.metadata.labels.marea\.dev/format}')
-  ((${installed:-0} <= format)) ||
+  [[ ! $installed =~ ^[1-9][0-9]*$ ]] || ((installed <= format)) ||
     fail "the installation has the stored format $installed, but this version reads only formats up to $format. Use the newer version, or see docs/operation/upgrade.md#go-back"
 }
 

@@ -17,7 +17,8 @@ spec:
       labels: {app.kubernetes.io/name: stop-old-services, app.kubernetes.io/part-of: marea, marea.dev/format: "8"}
     spec:
       serviceAccountName: stop-old-services
-      restartPolicy: Never
+      # A network policy may take effect only after the first attempt, and a new pod would be as early.
+      restartPolicy: OnFailure
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true

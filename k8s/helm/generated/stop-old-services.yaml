@@ -120,7 +120,7 @@ spec:
             - ALL
           readOnlyRootFilesystem: true
       enableServiceLinks: false
-      restartPolicy: Never
+      restartPolicy: OnFailure
       securityContext:
         runAsGroup: 65532
         runAsNonRoot: true

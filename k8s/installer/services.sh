@@ -24,14 +24,14 @@ find_context() {
     fail 'your kubeconfig has no current context; create a cluster, for example with: kind create cluster'
 }
 
-# find_programs [VERSION]: sets `context` and `marea`. Its version must begin like this.
+# find_programs VERSION: sets `context` and `marea`, whose version must begin like this.
 find_programs() {
   local target=${CARGO_TARGET_DIR:-$here/../target}
   find_context
 
   # The one on the path may be the light binary, which cannot create tenants.
   for marea in marea "$target/release/marea" "$target/debug/marea"; do
-    if [[ $("$marea" --version 2>/dev/null) == "marea ${1:-}"* ]] && "$marea" tenant --help >/dev/null 2>&1; then return; fi
+    if [[ $("$marea" --version 2>/dev/null) == "marea $1"* ]] && "$marea" tenant --help >/dev/null 2>&1; then return; fi
   done
   fail "the full binary of marea${1:+ ${1}x} is missing; build it in this repository with: cargo build --workspace --bin marea"
 }
